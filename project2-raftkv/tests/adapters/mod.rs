@@ -1,5 +1,6 @@
 //! The adapters between the suite and this crate.
 
+mod admin;
 #[allow(dead_code, reason = "only the stores of later projects use all of `Service`")]
 mod calls;
 mod files;

@@ -6,7 +6,7 @@ use prost::Message as _;
 use proto::eraftpb;
 use proto::raft_serverpb::{PeerState, RaftApplyState, RaftLocalState, RaftTruncatedState};
 use raftcore::Storage as _;
-use raftkv::apply::{Apply, ApplyResult, ApplyTask, CompactLog, Compacted};
+use raftkv::apply::{Apply, ApplyResult, ApplyTask, Compacted};
 use raftkv::callback::{Waiter, callback};
 use raftkv::log_store::{LogBatch, LogStore, RedbLog};
 use raftkv::node::{Node, RaftNode as _};
@@ -32,6 +32,7 @@ use standalone::engine::{
 };
 use standalone::keys::raw_key;
 
+use super::admin::WithSplit;
 use super::plain::{
     apply_state, entry, header, local_state, op, plain_op, plain_state, refused, shown_apply,
 };
@@ -57,7 +58,7 @@ struct Open {
     log: Arc<dyn LogStore>,
     disks: [(File, RecordingDisk); 2],
     storage: Option<PeerStorage>,
-    apply: Option<Apply<CompactLog>>,
+    apply: Option<Apply<WithSplit>>,
     peer: Option<Peer<Node>>,
     waiting: Vec<(u32, Waits)>,
     /// The output of a round that has not ended.
@@ -289,7 +290,7 @@ impl Open {
             (storage.first_index().map_err(failed)?, storage.last_index().map_err(failed)?);
         let state = State { term: hard.term, vote: hard.vote, commit: hard.commit, last };
         let opened = Opened { state, first, last, apply: shown_apply(&found.apply_state) };
-        self.apply = Some(Apply::new(region, found.apply_state, CompactLog));
+        self.apply = Some(Apply::new(region, found.apply_state, WithSplit));
         self.storage = Some(storage);
         Ok(opened)
     }

@@ -30,6 +30,10 @@ pub const PEER: u64 = 21;
 pub const STORE: u64 = 3;
 /// The term of the peer.
 pub const TERM: u64 = 9;
+/// The `conf_ver` and the `version` of the peer's region.
+pub(crate) const EPOCH: (u64, u64) = (4, 1);
+/// A number of keys that is too large to remove in one commit.
+pub const MANY_KEYS: u32 = 17_000;
 
 /// The protocol of the handoff tests.
 pub struct Handoff;
@@ -74,6 +78,8 @@ pub enum Job {
         /// True if the last staged part is damaged.
         damaged: bool,
     },
+    /// `Install::run`, for a small snapshot that replaces [`MANY_KEYS`] keys.
+    InstallOverManyKeys,
 }
 
 /// An input for the peer.
@@ -107,6 +113,19 @@ pub enum ToPeer {
     EmptyReady,
     /// Makes the node's `on_persist_ready` fail from now on.
     FailStorage,
+    /// Like `Apply`, for one entry of this `EntryType`.
+    ApplyOfType(i32, Entry),
+    /// `Peer::answer`, with the results of the last `Apply`.
+    Answer,
+    /// `Peer::read`, and a round in which the peer asks the node for an index.
+    Read,
+    /// `Peer::handle_ready`, for a Ready that answers one call of `read_index`.
+    Confirm {
+        /// The number of the call, from 0.
+        request: usize,
+        /// The index that the reads must wait for.
+        index: u64,
+    },
 }
 
 /// An input for the store.
@@ -167,6 +186,14 @@ pub struct Report {
     pub job_error: Option<String>,
     /// The number of reads and syncs of a job, up to its last sync.
     pub disk_calls: u64,
+    /// The number of commits of an installation.
+    pub job_commits: u64,
+    /// For each applied entry: its encoded response, or its refusal.
+    pub results: Vec<Result<ByteBuf, Refused>>,
+    /// The number of granted reads.
+    pub granted: usize,
+    /// The kinds of a store's effects in their order, such as `Send`.
+    pub effects: Vec<String>,
 }
 
 pub(crate) type Tester<'a> = Run<'a, Handoff>;
@@ -227,10 +254,12 @@ impl<'w, 'a> Subjects<'w, 'a> {
     /// Sends the store one committed entry from leader 2 of term 6. The store does not poll.
     pub fn replicate(&mut self, entry: Entry) -> Outcome {
         let (index, base) = (entry.index, entry.index - 1);
-        let parts::Input::Step(message) = append(2, 6, (base, base.min(6)), vec![entry], index)
-        else {
-            unreachable!("an append is a message")
-        };
+        self.deliver(append(2, 6, (base, base.min(6)), vec![entry], index))
+    }
+
+    /// Sends the store a message. The store does not poll.
+    pub fn deliver(&mut self, message: parts::Input) -> Outcome {
+        let parts::Input::Step(message) = message else { unreachable!("not a message") };
         self.store(ToStore::Message(message)).map(drop)
     }
 

@@ -13,7 +13,7 @@ use raftkv::peer_storage::{self, INIT_INDEX, first_apply_state};
 use raftkv::region::{FIRST_REGION as REGION, first_region};
 use raftkv::snapshot::{Install, SnapSource};
 use raftkv::{Result, keys};
-use raftkv_suite::harness::scripted::{Job, Report};
+use raftkv_suite::harness::scripted::{Job, MANY_KEYS, Report};
 use redb::StorageBackend;
 use sim::disk::RecordingDisk;
 use standalone::engine::{CF_DEFAULT, Durability, Engine, Options, WriteBatch};
@@ -153,27 +153,49 @@ fn prepare(job: Job, kv: &Engine, log: Arc<RedbLog>) -> Result<Work<'_>> {
         }
         Job::Build => Box::new(|_| SnapSource::build(kv, REGION, 1).map(drop)),
         Job::BuildWhileApplying => Box::new(|report| build_while_applying(kv, report)),
-        Job::Install { at_once, damaged } => {
-            let source = SnapSource::build(kv, REGION, 1)?;
-            let mut parts = source.parts();
-            while let Some(part) = parts.next_part()? {
-                let cut = usize::from(damaged && part.number + 1 == part.of);
-                let key = keys::snapshot_part_key(REGION, part.number.into());
-                batch.put(CF_DEFAULT, key, part.body[..part.body.len() - cut].to_vec());
+        Job::Install { at_once, damaged } => installation(kv, &mut batch, at_once, damaged)?,
+        Job::InstallOverManyKeys => {
+            for number in 0..MANY_KEYS {
+                batch.put(CF_DEFAULT, raw_key(&number.to_be_bytes()), Vec::new());
             }
-            let install = Install {
-                region_id: REGION,
-                snapshot: source.snapshot().clone(),
-                raft_state: state_after_snapshot(),
-                at_once: if at_once { u64::MAX } else { 0 },
-                bytes: 100,
-            };
-            Box::new(move |_| install.run(kv))
+            installation(kv, &mut batch, true, false)?
         }
         other => panic!("this adapter is older than the suite: {other:?}"),
     };
     kv.write(&batch, Durability::Immediate)?;
     Ok(work)
+}
+
+/// Adds the parts of a snapshot of the region to `batch`, and returns the job that installs them.
+fn installation<'a>(
+    kv: &'a Engine,
+    batch: &mut WriteBatch,
+    at_once: bool,
+    damaged: bool,
+) -> Result<Work<'a>> {
+    let source = SnapSource::build(kv, REGION, 1)?;
+    let mut parts = source.parts();
+    while let Some(part) = parts.next_part()? {
+        let cut = usize::from(damaged && part.number + 1 == part.of);
+        let key = keys::snapshot_part_key(REGION, part.number.into());
+        batch.put(CF_DEFAULT, key, part.body[..part.body.len() - cut].to_vec());
+    }
+    let install = Install {
+        region_id: REGION,
+        snapshot: source.snapshot().clone(),
+        raft_state: state_after_snapshot(),
+        at_once: if at_once { u64::MAX } else { 0 },
+        bytes: 100,
+    };
+    Ok(Box::new(move |report| {
+        let commits = Arc::new(AtomicU64::new(0));
+        let counter = commits.clone();
+        let result = install.run(&kv.before_each_step(move |is_commit| {
+            counter.fetch_add(is_commit.into(), Relaxed);
+        }));
+        report.job_commits = commits.load(Relaxed);
+        result
+    }))
 }
 
 fn build_while_applying(kv: &Engine, report: &mut Report) -> Result<()> {

@@ -14,6 +14,8 @@ pub struct ScriptedNode {
     pub ready: Option<Ready>,
     /// True if `on_persist_ready` fails.
     pub is_damaged: bool,
+    /// The contexts of all calls of `read_index`.
+    pub read_requests: Vec<Bytes>,
     /// The report of the current input.
     pub report: Report,
 }
@@ -79,7 +81,8 @@ impl RaftNode for ScriptedNode {
         Ok(())
     }
 
-    fn read_index(&mut self, _: Bytes) -> Result<()> {
+    fn read_index(&mut self, context: Bytes) -> Result<()> {
+        self.read_requests.push(context);
         Ok(())
     }
 

@@ -3,15 +3,15 @@
 use std::mem;
 
 use prost::Message as _;
-use proto::eraftpb::{HardState, Message, MessageType, Snapshot, SnapshotMetadata};
+use proto::eraftpb::{self, HardState, Message, MessageType, Snapshot, SnapshotMetadata};
 use proto::metapb::{self, Region, RegionEpoch};
 use proto::raft_cmdpb::{AdminRequest, AdminResponse, RaftRequestHeader};
 use proto::raft_serverpb::RaftSnapshotData;
-use raftcore::Ready;
+use raftcore::{ReadState, Ready};
 use raftkv::apply::{AdminExec, AdminScope, Applied, Apply, ApplyResult, ApplyTask};
 use raftkv::callback::{Waiter, callback};
 use raftkv::log_store::LogOp;
-use raftkv::peer::{Answer, Peer, Round, Write};
+use raftkv::peer::{Answer, Peer, Read, Round, Write};
 use raftkv::peer_storage::{INIT_INDEX, conf_state, create_from_split, first_apply_state};
 use raftkv::snapshot::VERSION;
 use raftkv::{Refusal, Result, cmd};
@@ -24,7 +24,7 @@ use standalone::keys::{KeyRange, raw_key};
 use super::node::ScriptedNode;
 use crate::adapters::plain::{entry, header, log_entry, refused};
 
-/// Accepts every admin command. The outcome is the applied index that the command sees.
+/// Accepts every command and change of members. The outcome is the applied index that it sees.
 struct ReportApplied;
 
 impl AdminExec for ReportApplied {
@@ -40,6 +40,13 @@ impl AdminExec for ReportApplied {
         _: &AdminRequest,
     ) -> Result<(AdminResponse, Option<u64>), Refusal> {
         Ok((AdminResponse::default(), Some(scope.state.applied_index)))
+    }
+
+    fn conf_change(
+        &mut self,
+        scope: &mut AdminScope<'_>,
+    ) -> Result<(AdminResponse, Option<u64>), Refusal> {
+        self.execute(scope, &AdminRequest::default())
     }
 }
 
@@ -67,6 +74,7 @@ impl PeerUnderTest {
             last_index: INIT_INDEX,
             ready: None,
             is_damaged: false,
+            read_requests: Vec::new(),
             report: Report::default(),
         };
         Ok(PeerUnderTest {
@@ -105,13 +113,13 @@ impl PeerUnderTest {
                 self.peer.on_installed(index, &mut round);
             }
             ToPeer::Persisted => self.peer.on_persisted(self.last_ready, &mut round)?,
-            ToPeer::Apply(entries) => {
-                let entries = entries.into_iter().map(log_entry).collect();
-                let task = ApplyTask { region: REGION, entries };
-                let result = self.apply.apply(task, &mut WriteBatch::new())?;
-                self.report().outcomes.clone_from(&result.outcomes);
-                self.report().written = result.written;
-                self.result = Some(result);
+            ToPeer::Apply(entries) => self.apply(entries.into_iter().map(log_entry).collect())?,
+            ToPeer::ApplyOfType(entry_type, entry) => {
+                self.apply(vec![eraftpb::Entry { entry_type, ..log_entry(entry) }])?;
+            }
+            ToPeer::Answer => {
+                let result = self.result.as_mut().expect("the judge must apply entries first");
+                self.peer.answer(mem::take(&mut result.entries), &mut round);
             }
             ToPeer::Applied => {
                 let result = self.result.take().expect("the judge must apply entries first");
@@ -127,11 +135,18 @@ impl PeerUnderTest {
                 });
                 self.report().answers.extend(refusal.map(|turned| Some(refused(&turned.why))));
             }
-            ToPeer::EmptyReady => {
-                self.last_ready += 1;
-                self.peer.node_mut().ready =
-                    Some(Ready { number: self.last_ready, ..Ready::default() });
+            ToPeer::EmptyReady => self.ready_without_a_write(Vec::new(), &mut round)?,
+            ToPeer::Read => {
+                let header = RaftRequestHeader { region_id: REGION, ..Default::default() };
+                let read = Read { header, callback: callback().0, deadline: u64::MAX };
+                let refusal = self.peer.read(read).err();
+                self.report().answers.extend(refusal.map(|turned| Some(refused(&turned.why))));
                 self.peer.handle_ready(&mut round)?;
+            }
+            ToPeer::Confirm { request, index } => {
+                let context = self.peer.node().read_requests.get(request).cloned();
+                let state = context.map(|request_ctx| ReadState { index, request_ctx });
+                self.ready_without_a_write(Vec::from_iter(state), &mut round)?;
             }
             ToPeer::FailStorage => self.peer.node_mut().is_damaged = true,
             other => panic!("this adapter is older than the suite: {other:?}"),
@@ -141,6 +156,31 @@ impl PeerUnderTest {
 
     fn report(&mut self) -> &mut Report {
         &mut self.peer.node_mut().report
+    }
+
+    fn apply(&mut self, entries: Vec<eraftpb::Entry>) -> Result<()> {
+        let task = ApplyTask { region: REGION, entries };
+        let result = self.apply.apply(task, &mut WriteBatch::new())?;
+        let report = self.report();
+        report.outcomes.clone_from(&result.outcomes);
+        report.written = result.written;
+        for (.., applied) in &result.entries {
+            let response = applied.as_ref().map(|response| response.encode_to_vec().into());
+            report.results.push(response.map_err(refused));
+        }
+        self.result = Some(result);
+        Ok(())
+    }
+
+    fn ready_without_a_write(
+        &mut self,
+        read_states: Vec<ReadState>,
+        round: &mut Round,
+    ) -> Result<()> {
+        self.last_ready += 1;
+        let ready = Ready { number: self.last_ready, read_states, ..Ready::default() };
+        self.peer.node_mut().ready = Some(ready);
+        self.peer.handle_ready(round).map(drop)
     }
 
     fn next_ready(
@@ -192,8 +232,10 @@ impl PeerUnderTest {
             }
         }
         for answer in round.answers {
-            if let Answer::Write(callback, result) = answer {
-                callback.complete(result);
+            match answer {
+                Answer::Write(callback, result) => callback.complete(result),
+                Answer::Grant(callbacks, _) => report.granted += callbacks.len(),
+                Answer::NoRead(_, why) => report.answers.push(Some(refused(&why))),
             }
         }
         let answer = self.writer.as_mut().and_then(Waiter::try_take).flatten();

@@ -84,6 +84,14 @@ impl StoreUnderTest {
                 }
                 _ => {}
             }
+            let kind = match &effect {
+                Effect::Send(_) => "Send",
+                Effect::WriteLog(_) => "WriteLog",
+                Effect::WriteKv(_) => "WriteKv",
+                Effect::Answer(_) => "Answer",
+                _ => "another effect",
+            };
+            report.effects.push(kind.into());
             self.waiting.push(effect);
         }
         Ok(())

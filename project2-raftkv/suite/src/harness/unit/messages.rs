@@ -5,13 +5,13 @@ use proto::eraftpb::{self, MessageType};
 use proto::errorpb;
 use proto::metapb::{Peer, RegionEpoch};
 use proto::raft_cmdpb::{
-    AdminCmdType, AdminRequest, CmdType, CompactLogRequest, DeleteRequest, PutRequest,
-    RaftCmdRequest, RaftRequestHeader, Request,
+    AdminCmdType, AdminRequest, BatchSplitRequest, CmdType, CompactLogRequest, DeleteRangeRequest,
+    DeleteRequest, PutRequest, RaftCmdRequest, RaftRequestHeader, Request, SplitRequest,
 };
 use proto::raft_serverpb::RaftMessage;
 use serde_bytes::ByteBuf;
 
-use super::protocol::{Entry, Header, Input, Refused};
+use super::protocol::{Entry, Header, Input, Outcome, Refused};
 
 /// The epoch of a first region.
 const EPOCH: RegionEpoch = RegionEpoch { conf_ver: 1, version: 1 };
@@ -75,14 +75,48 @@ pub fn delete(index: u64, term: u64, key: &str) -> Entry {
     command(index, term, &request(vec![delete], None))
 }
 
+/// Returns an entry that removes the raw keys `start..end`.
+pub(crate) fn delete_range(index: u64, term: u64, start: &str, end: &str) -> Entry {
+    let [start_key, end_key] = [start, end].map(|key| format!("r{key}").into());
+    let delete_range = Some(DeleteRangeRequest { start_key, end_key, ..Default::default() });
+    let cmd_type = CmdType::DeleteRange.into();
+    let delete = Request { cmd_type, delete_range, ..Default::default() };
+    command(index, term, &request(vec![delete], None))
+}
+
+/// Returns an entry with this admin command.
+pub(crate) fn admin(index: u64, term: u64, admin: AdminRequest) -> Entry {
+    command(index, term, &request(Vec::new(), Some(admin)))
+}
+
+/// Returns an entry that splits the region, which keeps the keys before `key`.
+pub(crate) fn split(index: u64, term: u64, key: &'static str) -> Entry {
+    let requests = vec![SplitRequest { split_key: key.into(), ..Default::default() }];
+    let splits = Some(BatchSplitRequest { requests, right_derive: false });
+    let cmd_type = AdminCmdType::BatchSplit.into();
+    admin(index, term, AdminRequest { cmd_type, splits, ..Default::default() })
+}
+
+/// Returns the entry with another header in its request.
+pub(crate) fn with_header(entry: Entry, header: Option<RaftRequestHeader>) -> Entry {
+    let request = RaftCmdRequest::decode(&entry.data[..]).unwrap_or_default();
+    command(entry.index, entry.term, &RaftCmdRequest { header, ..request })
+}
+
+/// Returns the header of a request for this region and epoch (`conf_ver`, `version`).
+pub(crate) fn made_for(region_id: u64, epoch: Option<(u64, u64)>) -> RaftRequestHeader {
+    let region_epoch = epoch.map(|(conf_ver, version)| RegionEpoch { conf_ver, version });
+    RaftRequestHeader { region_id, region_epoch, ..Default::default() }
+}
+
 /// Returns an entry that truncates the log up to this index and term.
 pub fn cut(index: u64, term: u64, at: (u64, u64)) -> Entry {
-    let admin = AdminRequest {
+    let compact = AdminRequest {
         cmd_type: AdminCmdType::CompactLog.into(),
         compact_log: Some(CompactLogRequest { compact_index: at.0, compact_term: at.1 }),
         ..Default::default()
     };
-    command(index, term, &request(Vec::new(), Some(admin)))
+    admin(index, term, compact)
 }
 
 /// Returns the header of a client with a current region map.
@@ -211,4 +245,9 @@ pub fn kind(refused: &Refused) -> &'static str {
         _ if refused.definite => "Invalid",
         _ => "Unknown",
     }
+}
+
+/// Returns the result of each applied entry: "success", or the kind of its refusal.
+pub(crate) fn results(outcome: &Outcome) -> Vec<&'static str> {
+    outcome.entries.iter().map(|(.., refused)| refused.as_ref().map_or("success", kind)).collect()
 }

@@ -191,7 +191,8 @@ pub enum Input {
     CommitRound,
     /// `Peer::on_persisted`
     Persisted(u64),
-    /// `Apply::apply`, and the commit of its batch.
+    /// `Apply::apply`, and the commit of its batch. Besides `CompactLog`, there is a split, which
+    /// only shortens the region and raises its version.
     Apply(Vec<Entry>),
     /// `Peer::on_applied`: these entries (index, term) were applied.
     Applied(Vec<(u64, u64)>),

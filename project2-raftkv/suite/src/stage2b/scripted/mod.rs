@@ -2,6 +2,7 @@
 
 mod errors;
 mod peer;
+mod reads;
 mod store;
 
 use sim::harness::Test;
@@ -10,5 +11,5 @@ use crate::harness::scripted::Handoff;
 
 /// Returns the tests, in course order.
 pub fn tests() -> Vec<Test<Handoff>> {
-    [peer::tests(), store::tests(), errors::tests()].into_iter().flatten().collect()
+    [peer::tests(), reads::tests(), store::tests(), errors::tests()].into_iter().flatten().collect()
 }

@@ -1,12 +1,18 @@
 //! Tests of a peer with a scripted node, in a region like those of project 3.
 
 use prost::Message as _;
-use proto::raft_cmdpb::RaftCmdRequest;
+use proto::eraftpb::{ConfChange, EntryType};
+use proto::raft_cmdpb::{RaftCmdRequest, RaftCmdResponse};
+use serde_bytes::ByteBuf;
 use sim::failure::Outcome;
 
-use crate::harness::scripted::{Handoff, PEER, REGION, STORE, Subjects, TERM, Tester, ToPeer};
+use crate::harness::scripted::{
+    EPOCH, Handoff, PEER, REGION, STORE, Subjects, TERM, Tester, ToPeer,
+};
 use crate::harness::unit::bench::{must, same};
-use crate::harness::unit::messages::{cut, entries, kind, mark, put, put_in};
+use crate::harness::unit::messages::{
+    cut, delete, entries, kind, made_for, mark, put, put_in, with_header,
+};
 use crate::harness::unit::protocol::{Entry, Header, Refused};
 
 holes::graded_tests!(Handoff);
@@ -20,9 +26,27 @@ fn snapshot_ready() -> ToPeer {
     ToPeer::Ready { snapshot: Some(20), entries: entries(21..=22, TERM), committed: Vec::new() }
 }
 
+/// Returns the entry with a request that was made for the peer's region.
+fn ours(entry: Entry) -> Entry {
+    with_header(entry, Some(made_for(REGION, Some(EPOCH))))
+}
+
+/// Describes the result of an entry, for failure texts.
+fn describe(result: &Result<ByteBuf, Refused>) -> String {
+    let response = match result {
+        Ok(bytes) => RaftCmdResponse::decode(&bytes[..]).unwrap_or_default(),
+        Err(refused) => return format!("{refused:?}"),
+    };
+    let mut parts = vec![format!("term={}", response.header.unwrap_or_default().current_term)];
+    parts.extend(response.responses.iter().map(|write| format!("{:?}", write.cmd_type())));
+    parts.extend(response.admin_response.map(|_| "admin".to_owned()));
+    parts.join(" ")
+}
+
 /// Returns the entries 6 to 9. Entries 7 and 9 are admin commands.
 fn with_admin_commands() -> Vec<Entry> {
-    vec![mark(6, TERM), cut(7, TERM, (6, TERM)), mark(8, TERM), cut(9, TERM, (8, TERM))]
+    let command = |index| ours(cut(index, TERM, (index - 1, TERM)));
+    vec![mark(6, TERM), command(7), mark(8, TERM), command(9)]
 }
 
 // graded: 2B after 2B.check, since 0.1.4, chapter-2b.md#who-is-served
@@ -51,6 +75,22 @@ fn region_peer_and_store_ids_are_told_apart(run: &mut Tester<'_>) -> Outcome {
         )?;
     }
     Ok(())
+}
+
+// graded: 2B after 2B.check, since 0.1.16, chapter-2b.md#who-is-served
+/// Only the first region has a tail.
+///
+/// In project 3, the keys after a region belong to a real region with peers of its own.
+///
+/// Hint: compare the peer's region with `region::FIRST_REGION`.
+fn only_the_first_region_has_a_tail(run: &mut Tester<'_>) -> Outcome {
+    let header = Header { region: 2, ..Header::default() };
+    same(
+        "a peer serves a tail that its region does not have",
+        format!("this is the leader of region {REGION}; the header names region 2"),
+        &vec!["RegionNotFound"],
+        &verdicts(&Subjects::new(run)?.peer(ToPeer::Check(header))?.answers),
+    )
 }
 
 // graded: 2B after 2B.propose, since 0.1.4, chapter-2b.md#proposals
@@ -166,6 +206,49 @@ fn an_admin_command_sees_the_entries_before_it_as_applied(run: &mut Tester<'_>) 
     )
 }
 
+// graded: 2B after 2B.apply, since 0.1.16, chapter-2b.md#apply
+/// An entry whose type is not `EntryNormal` is a change of members, even if it has no data.
+///
+/// Project 3 proposes such entries. Their data is not a request.
+///
+/// Hint: look at the type first. `AdminExec::conf_change` returns a response and an outcome.
+fn a_change_of_members_goes_to_the_admin_commands(run: &mut Tester<'_>) -> Outcome {
+    let change = ConfChange { node_id: PEER + 2, ..Default::default() }.encode_to_vec();
+    for (of, data) in [(EntryType::EntryConfChange, change), (EntryType::EntryConfChangeV2, vec![])]
+    {
+        let fact = format!("entry 6 is an {of:?} with {} bytes; (results, outcomes)", data.len());
+        let entry = Entry { index: 6, term: TERM, data };
+        let report = Subjects::new(run)?.peer(ToPeer::ApplyOfType(of.into(), entry))?;
+        same(
+            "the response and the outcome of `conf_change` are not those of the entry",
+            fact,
+            &(vec![format!("term={TERM} admin")], 1),
+            &(report.results.iter().map(describe).collect(), report.outcomes.len()),
+        )?;
+    }
+    Ok(())
+}
+
+// graded: 2B after 2B.apply, since 0.1.16, chapter-2b.md#apply
+/// A response has its entry's term, and the admin command's response or the type of each write.
+///
+/// Hint: see the arguments of `respond`.
+fn a_response_describes_its_entry(run: &mut Tester<'_>) -> Outcome {
+    let mut subjects = Subjects::new(run)?;
+    for (entry, what, wanted) in [
+        (mark(6, 7), "no data", "term=7"),
+        (ours(put(7, 7, &[("c", "1"), ("d", "2")])), "two puts", "term=7 Put Put"),
+        (ours(delete(8, 8, "c")), "a deletion", "term=8 Delete"),
+        (ours(cut(9, 8, (6, 7))), "an admin command", "term=8 admin"),
+    ] {
+        let fact = format!("entry {entry:?} has {what}; its response");
+        let results = subjects.peer(ToPeer::Apply(vec![entry]))?.results;
+        let seen: Vec<String> = results.iter().map(describe).collect();
+        same("an entry has the wrong response", fact, &wanted, &seen.join(", ").as_str())?;
+    }
+    Ok(())
+}
+
 // graded: 2B after 2B.apply, since 0.1.4, chapter-2b.md#apply
 /// The result of a task counts the bytes that all of its entries have written.
 ///
@@ -173,7 +256,7 @@ fn an_admin_command_sees_the_entries_before_it_as_applied(run: &mut Tester<'_>) 
 ///
 /// Hint: `apply_entry` adds to the counter that you pass.
 fn a_task_counts_all_written_bytes(run: &mut Tester<'_>) -> Outcome {
-    let task = vec![put(6, TERM, &[("c", "123")]), put(7, TERM, &[("d", "123456")])];
+    let task = vec![ours(put(6, TERM, &[("c", "123")])), ours(put(7, TERM, &[("d", "123456")]))];
     same(
         "`written` is not the sum over all entries of the task",
         "two entries write 5 and 8 bytes of keys and values",
@@ -225,7 +308,7 @@ fn the_store_gets_the_outcomes_of_admin_commands(run: &mut Tester<'_>) -> Outcom
 fn a_proposer_gets_the_refusal_of_its_entry(run: &mut Tester<'_>) -> Outcome {
     let mut subjects = Subjects::new(run)?;
     subjects.peer(ToPeer::DeleteRange("c".into(), "d".into()))?;
-    subjects.peer(ToPeer::Apply(vec![put_in(6, TERM, &[("no such family", "c", "1")])]))?;
+    subjects.peer(ToPeer::Apply(vec![ours(put_in(6, TERM, &[("no such family", "c", "1")]))]))?;
     same(
         "a proposer did not get the result of its entry",
         format!("a write waits for 6@{TERM}, and applying that entry has refused it; the answers"),

@@ -1,11 +1,11 @@
-//! Tests of single rounds of a store: when it commits and syncs its data.
+//! Tests of single rounds of a store: its effects, and when it commits and syncs its data.
 
 use sim::cluster::setup::SECOND;
 use sim::failure::Outcome;
 
 use crate::harness::scripted::{Handoff, Subjects, Tester, ToStore};
-use crate::harness::unit::bench::{must, same};
-use crate::harness::unit::messages::put;
+use crate::harness::unit::bench::{INIT, must, same};
+use crate::harness::unit::messages::{heartbeat, put};
 
 holes::graded_tests!(Handoff);
 
@@ -13,6 +13,111 @@ holes::graded_tests!(Handoff);
 fn commits(subjects: &mut Subjects<'_, '_>) -> Outcome<Vec<&'static str>> {
     let commits = subjects.store(ToStore::Settle)?.commits;
     Ok(commits.into_iter().map(|synced| if synced { "synced" } else { "unsynced" }).collect())
+}
+
+/// Gives an idle store work for one effect of this kind, and describes the work.
+fn cause(subjects: &mut Subjects<'_, '_>, effect: &str) -> Outcome<&'static str> {
+    subjects.store(ToStore::Settle)?;
+    match effect {
+        "Send" => {
+            subjects.deliver(heartbeat(2, INIT.1, INIT.0)).map(|()| "a follower gets a heartbeat")
+        }
+        "WriteLog" => {
+            subjects.replicate(put(6, 6, &[("a", "1")])).map(|()| "a follower gets an entry")
+        }
+        "WriteKv" => subjects.store(ToStore::Join).map(|_| "`Store::join` has changed the data"),
+        _ => subjects.store(ToStore::Read).map(|_| "a follower has refused a read"),
+    }
+}
+
+// graded: 2B after 2B.round, since 0.1.16, chapter-2b.md#rounds
+/// Each piece of a round's work becomes an effect, exactly once.
+///
+/// Hint: `seal` must take the messages, the log's batch and the answers out of the round, and call
+/// `commit_data`, which requests the commit.
+fn a_round_turns_its_work_into_effects(run: &mut Tester<'_>) -> Outcome {
+    for effect in ["Send", "WriteLog", "WriteKv", "Answer"] {
+        let mut subjects = Subjects::new(run)?;
+        let story = cause(&mut subjects, effect)?;
+        let first = subjects.store(ToStore::Poll)?.effects;
+        must(
+            first.iter().any(|seen| seen == effect),
+            format!("a round lacks its `{effect}`"),
+            story,
+            format!("the effects of the next round are {first:?}"),
+        )?;
+        if effect == "WriteKv" {
+            // A round during a commit is the subject of `one_commit_runs_at_a_time`.
+            continue;
+        }
+        let second = subjects.store(ToStore::Poll)?.effects;
+        must(
+            second.iter().all(|seen| seen != effect),
+            format!("a round repeats the `{effect}` of the round before it"),
+            format!("{story}, and the effects of the next round are {first:?}"),
+            format!("without a new event, those of the round after it are {second:?}"),
+        )?;
+    }
+    Ok(())
+}
+
+// graded: 2B after 2B.round, since 0.1.16, chapter-2b.md#rounds
+/// When a write of the log ends, the peer learns which Ready is durable.
+///
+/// Otherwise it never votes, and never acknowledges an entry.
+///
+/// Hint: what is the second argument of `write_log`?
+fn a_written_entry_is_acknowledged(run: &mut Tester<'_>) -> Outcome {
+    let mut subjects = Subjects::new(run)?;
+    subjects.replicate(put(6, 6, &[("a", "1")]))?;
+    let report = subjects.store(ToStore::Settle)?;
+    must(
+        report.sent > 0,
+        "a durable entry is not acknowledged",
+        "a follower gets an entry, and its write of the log ends",
+        format!("it sends no message; its effects are {:?}", report.effects),
+    )
+}
+
+// graded: 2B after 2B.round, since 0.1.16, chapter-2b.md#rounds
+/// A round's messages and its write of the log come before its commit of the data.
+///
+/// The driver may wait for that commit before it carries out the next effect. The whole group would
+/// then wait for one store's data.
+///
+/// Hint: effects are carried out in the order in which `seal` requests them.
+fn replication_does_not_wait_for_the_data(run: &mut Tester<'_>) -> Outcome {
+    for effect in ["Send", "WriteLog"] {
+        let mut subjects = Subjects::new(run)?;
+        let story = cause(&mut subjects, effect)?;
+        subjects.store(ToStore::Join)?;
+        let effects = subjects.store(ToStore::Poll)?.effects;
+        must(
+            effects.iter().skip_while(|seen| *seen != "WriteKv").all(|seen| seen != effect),
+            format!("a `{effect}` waits for the commit of the data"),
+            format!("{story}, and data waits for its commit"),
+            format!("the effects of the round are {effects:?}"),
+        )?;
+    }
+    Ok(())
+}
+
+// graded: 2B after 2B.round, since 0.1.16, chapter-2b.md#rounds
+/// Data that arrives during a commit is committed after it.
+///
+/// Hint: see `is_commit_running`.
+fn one_commit_runs_at_a_time(run: &mut Tester<'_>) -> Outcome {
+    let mut subjects = Subjects::new(run)?;
+    subjects.store(ToStore::Join)?;
+    subjects.store(ToStore::Poll)?;
+    subjects.store(ToStore::Join)?;
+    let early = subjects.store(ToStore::Poll)?.commits.len();
+    same(
+        "new data does not wait for the running commit, or is lost",
+        "the data changes while a commit is running; the commits (before, after) its end",
+        &(0, 1),
+        &(early, commits(&mut subjects)?.len()),
+    )
 }
 
 // graded: 2B after 2B.round, since 0.1.4, chapter-2b.md#rounds

@@ -1,15 +1,62 @@
 //! Tests of applying committed entries to the data.
 
-use prost::Message as _;
-use proto::metapb::RegionEpoch;
-use proto::raft_cmdpb::RaftCmdRequest;
 use sim::failure::Outcome;
 
 use crate::harness::unit::bench::{Bench, INIT, Tester, must, same};
-use crate::harness::unit::messages::{delete, mark, put, put_in};
-use crate::harness::unit::protocol::{ApplyState, Entry, Input, Parts};
+use crate::harness::unit::messages::{
+    delete, delete_range, made_for, mark, put, put_in, results, split, with_header,
+};
+use crate::harness::unit::protocol::{ApplyState, Entry, Input, Parts, show_pairs};
 
 holes::graded_tests!(Parts);
+
+/// Applies one entry, and checks the data afterwards. `wanted` is in the format of [`show_pairs`].
+fn expect_data(bench: &mut Bench<'_, '_>, entry: Entry, story: &str, wanted: &str) -> Outcome {
+    let result = results(&bench.apply(vec![entry])?).join(", ");
+    let data = show_pairs(&bench.dump()?.pairs);
+    must(
+        data.trim() == wanted,
+        "the data does not have the effect of all writes of an entry",
+        format!("{story}; the data must be [{wanted}] (raw keys begin with r)"),
+        format!("it is [{}], and the entry's result is: {result}", data.trim()),
+    )
+}
+
+// graded: 2B after 2B.apply, since 0.1.16, chapter-2b.md#apply
+/// Every write of an entry is executed.
+///
+/// One request can have many writes, for example those of a batch put.
+///
+/// Hint: `cmd::batch` returns a list, and `write` executes one element of it.
+fn every_write_of_an_entry_is_executed(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    let entry = put(6, 6, &[("a", "1"), ("b", "2")]);
+    expect_data(&mut bench, entry, "entry 6 sets a=1 and b=2", "default ra=1 default rb=2")
+}
+
+// graded: 2B after 2B.apply, since 0.1.16, chapter-2b.md#apply
+/// An entry can delete a key, delete a range, and write to any column family.
+///
+/// Hint: `cmd::batch` and `write` handle all kinds of writes.
+fn each_kind_of_write_is_executed(run: &mut Tester<'_>) -> Outcome {
+    for (entry, story, wanted) in [
+        (delete(7, 6, "a"), "deletes a", "default rb=2"),
+        (delete_range(7, 6, "b", "z"), "deletes [b, z)", "default ra=1"),
+        (
+            put_in(7, 6, &[("lock", "a", "3")]),
+            "sets a=3 in `lock`",
+            "default ra=1 default rb=2 lock ra=3",
+        ),
+    ] {
+        let mut bench = Bench::region(run, 3)?;
+        bench.open()?;
+        bench.apply(vec![put(6, 6, &[("a", "1"), ("b", "2")])])?;
+        let story = format!("entry 6 sets a=1 and b=2, and entry 7 {story}");
+        expect_data(&mut bench, entry, &story, wanted)?;
+    }
+    Ok(())
+}
 
 // graded: 2B after 2B.apply, chapter-2b.md#apply
 /// Entries are applied in the order of the log.
@@ -136,8 +183,10 @@ fn a_bad_entry_is_refused_as_a_whole(run: &mut Tester<'_>) -> Outcome {
     let bad = put_in(6, 6, &[("default", "a", "1"), ("no such family", "b", "1")]);
     let outcome = bench.apply(vec![bad, put(7, 6, &[("c", "1")])])?;
     let refused: Vec<bool> = outcome.entries.iter().map(|(.., no)| no.is_some()).collect();
-    same("the wrong entry was refused", "entries 6 and 7 refused", &vec![true, false], &refused)?;
-    same("a refused entry was applied in part", "a is", &None, &bench.get("a")?)?;
+    let story = "entry 6 sets a, and then b in an unknown column family; entry 7 sets c";
+    let fact = format!("{story}; entries 6 and 7 refused");
+    same("the wrong entry was refused", fact, &vec![true, false], &refused)?;
+    same("a refused entry was applied in part", format!("{story}; a is"), &None, &bench.get("a")?)?;
     same(
         "an entry after a refused one was not applied",
         "c is",
@@ -168,20 +217,103 @@ fn an_undecodable_entry_does_no_harm(run: &mut Tester<'_>) -> Outcome {
     same("a later entry was not applied", "c is", &Some("1".to_owned()), &bench.get("c")?)
 }
 
-// graded: 2B after 2B.apply, chapter-2b.md#apply, since 0.1.11
-/// An entry is refused if its region has another epoch when it is applied.
+// graded: 2B after 2B.apply, since 0.1.16, chapter-2b.md#apply
+/// An entry that is not a valid request is refused with `Invalid`.
 ///
-/// In project 3, a split can come between a proposal and its entry. The key may then belong to
-/// another region.
+/// After a region error, the client would send the same request again.
+///
+/// Hint: return `Refusal::Invalid` if decoding fails, and pass on the refusal of `cmd::batch`.
+fn a_malformed_entry_is_invalid(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    let rubbish = Entry { index: 6, term: 6, data: vec![0xff; 20] };
+    same(
+        "a malformed entry has the wrong result",
+        "entry 6 cannot be decoded, and entry 7 names an unknown column family; their results",
+        &vec!["Invalid", "Invalid"],
+        &results(&bench.apply(vec![rubbish, put_in(7, 6, &[("no such family", "a", "1")])])?),
+    )
+}
+
+/// The start of the story in which a split comes first in the log.
+const SPLIT_COMES_FIRST: &str = "entries 6 and 7 were both proposed while the region had all keys \
+    and version 1; entry 6 splits it, and leaves it the keys before m and version 2";
+
+// graded: 2B after 2B.apply, since 0.1.16, chapter-2b.md#the-region-of-a-request
+/// A write takes effect only on the region for which it was made, whatever precedes it in the log.
+///
+/// Otherwise a region writes a key that another region serves, and the replicas of that one differ.
+///
+/// Hint: `check` has accepted the write. Is everything that it has checked still true?
+fn a_write_takes_effect_only_on_its_own_region(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    let seen = results(&bench.apply(vec![split(6, 6, "m"), put(7, 6, &[("x", "1")])])?);
+    let story = format!("{SPLIT_COMES_FIRST}; entry 7 sets x=1");
+    must(
+        bench.get("x")?.is_none(),
+        "a region has written a key that it no longer has",
+        &story,
+        format!("the data has x=1, and the results of the two entries are {seen:?}"),
+    )?;
+    let broke = "a request for a region that has changed got the wrong result";
+    same(broke, format!("{story}; their results"), &vec!["success", "EpochNotMatch"], &seen)
+}
+
+// graded: 2B after 2B.apply, since 0.1.16, chapter-2b.md#the-region-of-a-request
+/// An admin command, too, takes effect only on the region for which it was made.
+///
+/// Its proposer chose it for the old range.
+///
+/// Hint: does an admin command take another path through `apply_entry` than a write?
+fn an_admin_command_takes_effect_only_on_its_own_region(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    same(
+        "an admin command for a region that has changed got the wrong result",
+        format!("{SPLIT_COMES_FIRST}; entry 7 splits it at x; their results"),
+        &vec!["success", "EpochNotMatch"],
+        &results(&bench.apply(vec![split(6, 6, "m"), split(7, 6, "x")])?),
+    )
+}
+
+// graded: 2B after 2B.apply, since 0.1.16, chapter-2b.md#the-region-of-a-request
+/// A request is executed if it was made for the region's current range, or does not name one.
+///
+/// Hint: `region::check_epoch` accepts all of these. Does it get the region as it is now?
+fn a_request_for_the_current_range_is_executed(run: &mut Tester<'_>) -> Outcome {
+    for (header, what) in [
+        (Some(made_for(1, Some((1, 2)))), "conf_ver=1 version=2"),
+        (Some(made_for(1, Some((0, 2)))), "conf_ver=0 version=2"),
+        (Some(made_for(1, None)), "no epoch"),
+        (None, "no header"),
+    ] {
+        let mut bench = Bench::region(run, 3)?;
+        bench.open()?;
+        let write = with_header(put(7, 6, &[("a", "1")]), header);
+        same(
+            "a request that fits its region was refused",
+            format!(
+                "entry 6 leaves the region the keys before m, at conf_ver=1 version=2; entry 7 \
+                 sets a, and has {what}; their results"
+            ),
+            &vec!["success", "success"],
+            &results(&bench.apply(vec![split(6, 6, "m"), write])?),
+        )?;
+    }
+    Ok(())
+}
+
+// graded: 2B after 2B.apply, chapter-2b.md#the-region-of-a-request, since 0.1.11
+/// An entry that was made for another range is refused, and later entries are still applied.
+///
+/// That holds even if the region still has the entry's keys.
 ///
 /// Hint: the request's header has the epoch. See `region::check_epoch`.
 fn an_entry_of_another_epoch_is_refused(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
-    let mut stale = put(6, 6, &[("a", "1")]);
-    let mut request = RaftCmdRequest::decode(&stale.data[..]).unwrap_or_default();
-    request.header.get_or_insert_default().region_epoch = Some(RegionEpoch::default());
-    stale.data = request.encode_to_vec();
+    let stale = with_header(put(6, 6, &[("a", "1")]), Some(made_for(1, Some((0, 0)))));
     let outcome = bench.apply(vec![stale, put(7, 6, &[("c", "1")])])?;
     let refused: Vec<bool> = outcome.entries.iter().map(|(.., no)| no.is_some()).collect();
     let fact = "entry 6 has an older epoch than its region; entries 6 and 7 refused";

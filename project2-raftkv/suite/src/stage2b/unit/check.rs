@@ -25,6 +25,23 @@ fn table(bench: &mut Bench<'_, '_>, cases: &[(Header, &'static str)]) -> Outcome
     Ok(())
 }
 
+// graded: 2B after 2B.check, since 0.1.16, chapter-2b.md#who-is-served
+/// A leader serves a request whose header is right. The peer, the epoch and the term are optional.
+///
+/// Here, peer 1 leads term 6.
+///
+/// Hint: the error names the check that was too strict.
+fn a_leader_serves_a_matching_request(run: &mut Tester<'_>) -> Outcome {
+    let full = Header { term: 6, ..header() };
+    let cases = [
+        full.clone(),
+        Header { term: 0, ..full.clone() },
+        Header { peer: None, ..full.clone() },
+        Header { epoch: None, ..full },
+    ];
+    table(&mut Bench::elected(run, 3)?, &cases.map(|header| (header, "taken")))
+}
+
 // graded: 2B after 2B.check, chapter-2b.md#who-is-served
 /// Only a leader serves requests; followers and candidates answer `NotLeader`.
 ///

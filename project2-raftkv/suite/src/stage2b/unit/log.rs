@@ -37,6 +37,18 @@ fn opens_at(bench: &mut Bench<'_, '_>, last: u64, term: u64) -> Outcome {
     same(broke, fact("term"), &Ok(term), &bench.term(last)?)
 }
 
+// graded: 2B after 2B.log_append, since 0.1.16, chapter-2b.md#the-log-on-disk
+/// New entries can be read back, together with the earlier ones.
+///
+/// Hint: under which key does a reader look for a round? See the drawing in `log_store/redb.rs`.
+fn new_entries_are_read_back(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::new(run)?;
+    bench.commit(vec![append(entries(6..=8, 6))])?;
+    expect(&mut bench, 6, &entries(6..=8, 6), "6..=8 were appended to an empty log; 6..9 is")?;
+    bench.commit(vec![append(entries(9..=10, 6))])?;
+    expect(&mut bench, 6, &entries(6..=10, 6), "6..=8 and then 9..=10 were appended; 6..11 is")
+}
+
 // graded: 2B after 2B.log_append, since 0.1.11, chapter-2b.md#the-log-on-disk
 /// Replaced entries never come back, even when the log becomes longer again.
 ///
@@ -49,7 +61,11 @@ fn replaced_entries_are_not_read_again(run: &mut Tester<'_>) -> Outcome {
     bench.commit(vec![append(entries(7..=8, 7))])?;
     for new in 9..=14u64 {
         let wanted = [vec![entry(6, 6)], entries(7..=new - 1, 7)].concat();
-        expect(&mut bench, 6, &wanted, &format!("the log up to {} is", new - 1))?;
+        let story = format!(
+            "6..=12 of term 6 were appended one by one, then 7..={} of term 7; the log is",
+            new - 1
+        );
+        expect(&mut bench, 6, &wanted, &story)?;
         bench.commit(vec![append(entries(new..=new, 7))])?;
     }
     expect(&mut bench, 6, &[vec![entry(6, 6)], entries(7..=14, 7)].concat(), "the whole log is")

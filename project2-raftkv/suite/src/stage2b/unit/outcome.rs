@@ -53,6 +53,24 @@ fn a_write_is_answered_when_it_is_applied(run: &mut Tester<'_>) -> Outcome {
     )
 }
 
+// graded: 2B after 2B.applied, since 0.1.16, chapter-2b.md#reads
+/// A peer knows up to which index readers can see its data.
+///
+/// Reads wait for this index.
+///
+/// Hint: which field does `Peer::applied` return, and who sets it?
+fn the_peer_learns_the_applied_index(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::peer(run, 3)?;
+    bench.done(append(2, 6, INIT, vec![mark(6, 6), mark(7, 6)], 7))?;
+    bench.persist_all()?;
+    same(
+        "`on_applied` does not advance the peer's applied index",
+        "entries 6 and 7 are applied and visible; `Peer::applied`",
+        &7,
+        &bench.round(Input::Applied(vec![(6, 6), (7, 6)]))?.applied,
+    )
+}
+
 // graded: 2B after 2B.applied, chapter-2b.md#the-fate-of-a-proposal
 /// Each waiting write is answered once, when its own entry is applied.
 ///

@@ -62,7 +62,7 @@ fn a_write_is_not_answered_when_it_is_only_appended(run: &mut Tester<'_>) -> Out
 ///
 /// The client can then be sure that nothing has happened.
 ///
-/// Hint: make all checks before `node.propose`.
+/// Hint: return the refusal of `check` unchanged, and make all checks before `node.propose`.
 fn a_refused_write_appends_nothing(run: &mut Tester<'_>) -> Outcome {
     let cases = [
         (Header { region: 9, ..header() }, "RegionNotFound"),
@@ -72,9 +72,10 @@ fn a_refused_write_appends_nothing(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::elected(run, 3)?;
     let before = last(&mut bench)?;
     for (number, (header, wanted)) in (1..).zip(cases) {
+        let fact = format!("peer 1 leads region 1 (epoch 1:1) in term 6; the header is {header}");
         let refused = bench.taken(propose(number, header, "k", "v"))?.err();
         let told = refused.as_ref().map_or("taken", kind);
-        same("an invalid write got the wrong answer", "it must be", &wanted, &told)?;
+        same("an invalid write got the wrong answer", fact, &wanted, &told)?;
         must(
             refused.is_some_and(|refused| refused.definite),
             "a refusal is not definite",

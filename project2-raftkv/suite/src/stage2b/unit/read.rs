@@ -19,7 +19,8 @@ holes::graded_tests!(Parts);
 /// read has arrived. If a majority responds to it, this peer still led at that moment
 /// (thesis, 6.4).
 ///
-/// Hint: call `node.read_index` with the group's number, then wait for the `ReadState`.
+/// Hint: call `node.read_index` with the group's number, then wait for the `ReadState`. Does
+/// `take_apart` pass it to `reads_answered`, and call `grant_reads` afterwards?
 fn a_read_is_granted_by_a_majority(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     bench.taken(read(1, header()))?.ok();
@@ -86,6 +87,7 @@ fn reads_of_one_round_share_one_confirmation(run: &mut Tester<'_>) -> Outcome {
 /// applied it before it reads.
 ///
 /// Hint: keep the reads in `reads.at`, by index, and grant them when `applied` has reached it.
+/// Does `on_applied` call `grant_reads` after it has set `applied`?
 fn a_read_waits_until_its_index_is_applied(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     bench.taken(propose(1, header(), "k", "v"))?.ok();

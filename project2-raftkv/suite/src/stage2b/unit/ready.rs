@@ -308,6 +308,29 @@ fn a_replaced_entry_is_not_durable(run: &mut Tester<'_>) -> Outcome {
 }
 
 // graded: 2B after 2B.persisted, chapter-2b.md#one-ready
+/// Committed entries are passed on to be applied in order, without a gap, and each only once.
+///
+/// Hint: does `take_apart` put `committed_entries` into an `ApplyTask`? The node hands them out
+/// only after `on_persisted` has called `on_persist_ready`.
+fn committed_entries_are_handed_out_once(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::peer(run, 3)?;
+    let mut seen = Vec::new();
+    for (index, commit) in [(6u64, 5u64), (7, 6), (8, 6), (9, 9)] {
+        let base = if index == 6 { INIT } else { (index - 1, 6) };
+        bench.done(append(2, 6, base, entries(index..=index, 6), commit))?;
+        let settled = bench.persist_all()?;
+        seen.extend(settled.apply.iter().map(|entry| entry.index));
+        same(
+            "the wrong entries were passed on to be applied",
+            format!("the commit index is {commit}; all entries so far:"),
+            &(6..=commit).collect::<Vec<_>>(),
+            &seen,
+        )?;
+    }
+    Ok(())
+}
+
+// graded: 2B after 2B.persisted, chapter-2b.md#one-ready
 /// A store applies an entry only after the entry is durable in the store's own log (R1).
 ///
 /// After a crash, the store must find the entry in its log. A group of one commits an entry when
@@ -341,26 +364,4 @@ fn nothing_is_applied_before_it_is_durable(run: &mut Tester<'_>) -> Outcome {
         &vec![(6, 6)],
         &places,
     )
-}
-
-// graded: 2B after 2B.persisted, chapter-2b.md#one-ready
-/// Committed entries are passed on to be applied in order, without a gap, and each only once.
-///
-/// Hint: put all `committed_entries` into one `ApplyTask`.
-fn committed_entries_are_handed_out_once(run: &mut Tester<'_>) -> Outcome {
-    let mut bench = Bench::peer(run, 3)?;
-    let mut seen = Vec::new();
-    for (index, commit) in [(6u64, 5u64), (7, 6), (8, 6), (9, 9)] {
-        let base = if index == 6 { INIT } else { (index - 1, 6) };
-        bench.done(append(2, 6, base, entries(index..=index, 6), commit))?;
-        let settled = bench.persist_all()?;
-        seen.extend(settled.apply.iter().map(|entry| entry.index));
-        same(
-            "the wrong entries were passed on to be applied",
-            format!("the commit index is {commit}; all entries so far:"),
-            &(6..=commit).collect::<Vec<_>>(),
-            &seen,
-        )?;
-    }
-    Ok(())
 }

@@ -4,7 +4,7 @@ use prost::Message as _;
 use proto::eraftpb::Snapshot;
 use sim::failure::Outcome;
 
-use crate::harness::scripted::{Handoff, Job, Subjects, Tester};
+use crate::harness::scripted::{Handoff, Job, MANY_KEYS, Subjects, Tester};
 use crate::harness::unit::bench::{INIT, must};
 
 holes::graded_tests!(Handoff);
@@ -44,6 +44,33 @@ fn a_snapshot_is_built_from_one_view(run: &mut Tester<'_>) -> Outcome {
 /// Hint: `while let Ok(Some(body))` drops the error.
 fn a_snapshot_reports_every_failed_read(run: &mut Tester<'_>) -> Outcome {
     Subjects::new(run)?.expect_disk_errors(Job::Build, "`SnapSource::build`")
+}
+
+// graded: 2CB after 2CB.snap_install, since 0.1.16, chapter-2c.md#installing
+/// An installation takes several commits if the snapshot or the old data is large.
+///
+/// The engine has one writer. During one large commit, no region of the store could apply entries.
+///
+/// Hint: one commit needs both: `bytes` within `at_once`, and `is_small`.
+fn a_large_installation_takes_several_commits(run: &mut Tester<'_>) -> Outcome {
+    let mut subjects = Subjects::new(run)?;
+    for (job, fact) in [
+        (
+            Job::Install { at_once: false, damaged: false },
+            "more than `at_once` bytes are staged".into(),
+        ),
+        (Job::InstallOverManyKeys, format!("a small snapshot replaces {MANY_KEYS} keys")),
+    ] {
+        let report = subjects.job(job)?;
+        let commits = report.job_commits;
+        must(
+            report.job_error.is_none() && commits > 1,
+            "a large installation was not done in several commits",
+            fact,
+            report.job_error.unwrap_or(format!("the number of commits is {commits}")),
+        )?;
+    }
+    Ok(())
 }
 
 // graded: 2CB after 2CB.snap_install, since 0.1.12, chapter-2c.md#installing

@@ -8,7 +8,7 @@ use sim::failure::{Failure, Outcome};
 
 use crate::harness::unit::bench::{Bench, Tester, must, same};
 use crate::harness::unit::messages::{mark, put, put_in};
-use crate::harness::unit::protocol::{Input, Pair, Parts};
+use crate::harness::unit::protocol::{Input, Pair, Parts, show_pairs};
 
 holes::graded_tests!(Parts);
 
@@ -101,6 +101,19 @@ fn the_label_names_the_members(run: &mut Tester<'_>) -> Outcome {
     )
 }
 
+// graded: 2CB after 2CB.snap_build, since 0.1.16, chapter-2c.md#building-a-snapshot
+/// The label of a snapshot names its format.
+///
+/// A receiver treats a label of another format as no label at all.
+///
+/// Hint: `VERSION`.
+fn the_label_names_its_format(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    some_data(&mut bench)?;
+    let (_, data) = label(&bench.build(1 << 20)?)?;
+    same("the label has the wrong format", "`RaftSnapshotData::version`", &1, &data.version)
+}
+
 // graded: 2CB after 2CB.snap_build, chapter-2c.md#building-a-snapshot
 /// The parts of a snapshot have exactly the region's pairs, and the label has their sizes.
 ///
@@ -117,11 +130,14 @@ fn parts_and_label_agree(run: &mut Tester<'_>) -> Outcome {
         let parts = bench.parts()?;
         let mut wanted = bench.dump()?.pairs;
         wanted.sort();
-        same(
+        let found = pairs(&parts);
+        must(
+            found.as_ref() == Some(&wanted),
             "the pairs of a snapshot differ from the region's data",
-            format!("in parts of {part_bytes} bytes, they must be"),
-            &Some(wanted),
-            &pairs(&parts),
+            format!("the region has:{}", show_pairs(&wanted)),
+            found.map_or("a part cannot be decoded".into(), |found| {
+                format!("parts of {part_bytes} bytes have:{}", show_pairs(&found))
+            }),
         )?;
         let sizes: u64 = parts.iter().map(|part| part.len() as u64 - 12).sum();
         same(
@@ -211,6 +227,19 @@ fn no_snapshot_is_built_during_an_installation(run: &mut Tester<'_>) -> Outcome 
         "a snapshot was built from incomplete data",
         "the peer is Applying: its data is being replaced",
         "it was built",
+    )
+}
+
+// graded: 2CB after 2CB.snap_build, since 0.1.16, chapter-2c.md#building-a-snapshot
+/// A store without a peer of the region builds no snapshot of it.
+///
+/// Hint: `load_region` returns `None` then. A default in its place has the range of all keys.
+fn no_snapshot_is_built_without_a_peer(run: &mut Tester<'_>) -> Outcome {
+    must(
+        Bench::new(run)?.may_stop(Input::Build(1 << 20))?.is_err(),
+        "a snapshot was built of a region that is not on this store",
+        "the data has neither a region nor an apply state",
+        "`SnapSource::build` returned Ok",
     )
 }
 

@@ -1,9 +1,10 @@
 //! Tests of truncating the log: the command first, then the log's file.
 
+use proto::raft_cmdpb::{AdminCmdType, AdminRequest};
 use sim::failure::Outcome;
 
 use crate::harness::unit::bench::{Bench, REGION, Tester, must, same};
-use crate::harness::unit::messages::{cut, entries, mark, put};
+use crate::harness::unit::messages::{admin, cut, entries, mark, put, results};
 use crate::harness::unit::protocol::{Effect, Input, Op, Parts};
 
 holes::graded_tests!(Parts);
@@ -22,7 +23,11 @@ fn a_command_moves_the_beginning_of_the_log(run: &mut Tester<'_>) -> Outcome {
     let outcome = bench.apply(vec![mark(6, 6), put(7, 6, &[("a", "1")]), cut(8, 6, (7, 6))])?;
     same(
         "the peer does not learn that its log was truncated",
-        "outcomes are",
+        format!(
+            "entry 8 truncates the log up to 7@6, and the results of entries 6 to 8 are {:?}; the \
+             outcomes",
+            results(&outcome)
+        ),
         &vec![(7, 6)],
         &outcome.cuts,
     )?;
@@ -92,6 +97,29 @@ fn unapplied_entries_cannot_be_truncated(run: &mut Tester<'_>) -> Outcome {
         &before,
         &bench.dump()?.apply.map(|state| state.truncated),
     )
+}
+
+// graded: 2CB after 2CB.compact_log, since 0.1.16, chapter-2c.md#cutting-the-log
+/// A command that is malformed, or goes beyond the applied entries, is refused with `Invalid`.
+///
+/// Hint: `Self::command` checks the form of a command.
+fn an_impossible_command_is_invalid(run: &mut Tester<'_>) -> Outcome {
+    let empty = AdminRequest { cmd_type: AdminCmdType::CompactLog.into(), ..Default::default() };
+    for (command, what) in [
+        (admin(7, 6, empty), "has no `compact_log`"),
+        (cut(7, 6, (6, 0)), "names entry 6 with term 0"),
+        (cut(7, 6, (20, 6)), "names entry 20"),
+    ] {
+        let mut bench = Bench::region(run, 3)?;
+        bench.open()?;
+        same(
+            "an impossible command has the wrong result",
+            format!("entry 6 is empty, and the command in entry 7 {what}; their results"),
+            &vec!["success", "Invalid"],
+            &results(&bench.apply(vec![mark(6, 6), command])?),
+        )?;
+    }
+    Ok(())
 }
 
 // graded: 2CB after 2CB.log_compact, chapter-2c.md#cutting-the-log

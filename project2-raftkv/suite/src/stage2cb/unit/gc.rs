@@ -39,6 +39,19 @@ fn place(bench: &mut Bench<'_, '_>, limit: u64, durable: u64) -> Outcome<Option<
     Ok(found.and_then(|(_, admin)| at(&admin)))
 }
 
+// graded: 2CB after 2CB.log_gc, since 0.1.16, chapter-2c.md#where-to-cut
+/// A long log is truncated completely if all members have it and its effect is durable.
+///
+/// Hint: the command names the last entry to remove, not the first to keep.
+fn a_log_that_nobody_needs_is_truncated(run: &mut Tester<'_>) -> Outcome {
+    same(
+        "the log is truncated up to the wrong entry",
+        "the limit is 15; all members have 6..=26, and the data is durable up to 26; (index, term)",
+        &Some((26, 6)),
+        &place(&mut long(run, 26)?, 15, 26)?,
+    )
+}
+
 // graded: 2CB after 2CB.log_gc, chapter-2c.md#where-to-cut
 /// Below twice the limit, the log is truncated only up to the slowest follower's last entry.
 ///
@@ -49,7 +62,8 @@ fn truncation_waits_for_a_slightly_slow_follower(run: &mut Tester<'_>) -> Outcom
     let mut bench = long(run, 15)?;
     same(
         "the log is truncated up to the wrong index",
-        "the limit is 15, and peer 3 has entries up to 15; the result must be",
+        "the limit is 15, the log is 6..=26, the data is durable up to 26, and peer 3 has entries \
+         up to 15; (index, term)",
         &Some((15, 6)),
         &place(&mut bench, 15, 26)?,
     )

@@ -157,7 +157,15 @@ fn a_small_snapshot_is_one_commit(run: &mut Tester<'_>) -> Outcome {
     let mut bench = receiver(run, &sent)?;
     let (old, before) = (bench.dump()?, bench.disks.clone());
     bench.done(install(&sent, true))?;
-    sweep(&mut bench, &before, &old, &new, |_, found| Ok(found.clone()))
+    sweep(&mut bench, &before, &old, &new, |_, found| {
+        must(
+            found.peer != "Applying",
+            "a small snapshot took several commits",
+            "the staged bytes are within `at_once`, and the old data has four keys",
+            "after a power cut the peer is Applying, which only a large snapshot needs",
+        )?;
+        Ok(found.clone())
+    })
 }
 
 // graded: 2CB after 2CB.snap_install, seeds 3, chapter-2c.md#installing, since 0.1.12
@@ -260,11 +268,12 @@ fn the_region_comes_from_the_label(run: &mut Tester<'_>) -> Outcome {
         let mut bench = receiver(run, &sent)?;
         bench.done(install(&sent, at_once))?;
         let (_, data) = label(&bench.build(1 << 20)?)?;
+        let end = data.region.unwrap_or_default().end_key;
         must(
-            data.region.is_some_and(|region| region.end_key == "m"),
+            end == "m",
             "the installed region is not the one on the snapshot's label",
             format!("a snapshot of a region that now ends at m was installed {how}"),
-            "the region on the disk does not end at m",
+            format!("the region on the disk ends at \"{}\"", end.escape_ascii()),
         )?;
     }
     Ok(())
