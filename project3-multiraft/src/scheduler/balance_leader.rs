@@ -1,21 +1,19 @@
 //! balance-leader: spreads leaders evenly over the stores, since leaders do most of a region's
 //! work.
 //!
-//! A transfer is cheap, because no data moves. It is worthwhile if the source leads at least two
-//! regions more than the target. Otherwise, the source would have fewer leaders than the target
-//! afterwards.
+//! A transfer is cheap, because no data moves. But clients notice it, so leaders must not move back
+//! and forth.
 
 use super::board::Board;
 use super::proposal::{Change, Kind, Proposal};
 
-/// Returns one transfer, or `None` if leaders are spread evenly enough.
+/// Returns the best transfer, of [`Kind::Leader`]. Returns `None` only if no transfer is good.
 ///
-/// - Source: among the stores [`Board::in_service`] that a leader can leave, the one with the most
-///   [`Board::leaders`].
-/// - Region: any that the source leads and that [`Board::is_movable`] accepts.
-/// - Target: a store in service among the region's [`heirs`](super::region::RegionInfo::heirs), the
-///   one with the fewest leaders. The heirs include the source itself.
-/// - The source must lead at least two regions more than the target.
+/// A good transfer is between two stores [`Board::in_service`], for a movable region, and to a peer
+/// that can lead. It makes the two stores' [`Board::leaders`] more even.
+///
+/// The best one relieves the store with the most leaders, and goes to the region's store with the
+/// fewest. Ties are your choice.
 pub fn balance_leader(board: &Board<'_>) -> Option<Proposal> {
     // BEGIN SOLUTION 3C.balance_leader
     let mut stores = board.in_service();

@@ -1,32 +1,30 @@
-//! balance-region: moves peers from the fullest store to the emptiest.
+//! balance-region: moves peers from full stores to empty ones.
 //!
-//! # When a move is worthwhile
+//! A move costs a snapshot, so the next move must not undo it. If the source is still the fuller
+//! store afterwards, moving back makes no sense. Each such move lowers the sum of the squared
+//! scores, so the cluster comes to rest.
 //!
-//! A move costs a snapshot, so the next move must not undo it. Moving a region of weight `w` makes
-//! the source `w` lighter and the target `w` heavier. If their scores differed by more than `2w`
-//! before, the source is still fuller afterwards, and moving back makes no sense. So each move
-//! lowers the sum of the squared scores, and the cluster comes to rest.
-//!
-//! # Which regions move
-//!
-//! Only regions with exactly `max_replicas` peers move. A region with fewer peers must get its
-//! missing replica first, not wait for a move to end. A region with more peers will soon lose one,
-//! perhaps the one that would move. (TinyKV's text does not mention this rule, but its solution and
-//! tests follow it.)
+//! Repairs come before balance. A region with too few peers must get its missing replica, not wait
+//! for a move to end. A region with too many will soon lose one, perhaps the one that would move.
+//! (TinyKV's text does not mention this rule, but its solution and tests follow it.)
 
 use super::board::Board;
 use super::proposal::{Change, Kind, Proposal};
 use super::region::RegionInfo;
 
-/// Returns one move, or `None` if the stores are even enough.
+/// Returns the best move of a peer, of [`Kind::Region`]. Returns `None` only if no move is good.
 ///
-/// - Source: the fullest of [`Board::sources`] that a region can leave.
-/// - Regions: those whose peer on the source is pending come first (it needs a snapshot anyway).
-///   Then come those where that peer is a follower, and finally those where it is the leader. Only
-///   in the first group may the region have pending peers. Within a group, any region will do.
-/// - A region must have exactly `max_replicas` peers, and [`Board::is_movable`] must accept it.
-/// - Target: the first of [`Board::targets`] that has no peer of the region.
-/// - The move must be worthwhile: `score(source) - score(target) > 2 * weight(region)`.
+/// A good move goes from one of [`Board::sources`] to one of [`Board::targets`], and:
+///
+/// - It is safe. The region is movable, and is on exactly `max_replicas` stores before and after.
+///   While one of its peers is pending, the others stay.
+/// - It is worth a snapshot: the source's score is still larger than the target's afterwards.
+///
+/// The best one relieves the fullest store. Of that store's peers, a pending one is cheapest,
+/// because it needs a snapshot anyway. A leader costs most, because clients notice. The peer goes
+/// to the emptiest store that can have it. Ties are your choice.
+///
+/// A tick may call this 1,000 times for 10,000 regions, so a call cannot rate every move.
 pub fn balance_region(board: &Board<'_>) -> Option<Proposal> {
     // BEGIN SOLUTION 3C.balance_region
     let targets = board.targets();

@@ -35,8 +35,10 @@ impl Ids {
         Ids { last: bound - 1, bound }
     }
 
-    /// Returns the next id. If that id would reach the bound, first raises the bound to [`ID_STEP`]
-    /// above the id and saves it under `saved::ID_BOUND`. The answer waits until it is on disk.
+    /// Returns the next id, and keeps the invariants of [`Ids`].
+    ///
+    /// No crash repeats an id: before an answer with the id leaves, a larger bound is on disk,
+    /// under `saved::ID_BOUND`. One save lasts for [`ID_STEP`] ids.
     pub fn next(&mut self, outbox: &mut Outbox) -> u64 {
         // BEGIN SOLUTION 3C.ids
         self.last += 1;

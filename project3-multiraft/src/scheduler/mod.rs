@@ -45,7 +45,7 @@
 //! - Regions in the map never overlap, and a region's epoch never goes back.
 //! - An id is allocated once, and each timestamp is larger than all before it. Both hold across
 //!   restarts, whatever copy of the data was restored.
-//! - A region has at most one operator. An operator adds a peer before it removes one. It ends by
+//! - A region has at most one operator. None of its steps puts the group at risk. It ends by
 //!   success, timeout, cancellation or replacement.
 //! - The data that an answer relies on is saved before the answer is sent.
 //! - A cluster without outside changes comes to rest: it has no operators.

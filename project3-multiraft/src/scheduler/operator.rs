@@ -4,8 +4,7 @@
 //!
 //! - Steps are taken in order, and a completed step is not checked again.
 //! - An operator ends in exactly one way: see [`Status`].
-//! - A peer is added before another is removed, and a leader hands over before it is removed. So
-//!   the group tolerates as many failures during the plan as before it.
+//! - No step puts the group at risk: see [`Proposal::steps`](super::Proposal::steps).
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -63,16 +62,17 @@ pub struct Influence {
 }
 
 impl Operator {
-    /// Compares the region with the plan, skips all steps that are done, and returns the next order
-    /// or the operator's final status. Returning an order sets `ordered` to `now`.
+    /// Returns the order for the first step that is not done yet, or the operator's end. Keeps `at`
+    /// and `ordered` up to date. A step that was done once is never ordered again.
     ///
-    /// A finished plan is a `Success`, even after the timeout. An unfinished plan ends with
-    /// `Timeout` once more than `timeout` has passed since `started`, whatever else has happened.
+    /// The operator ends with:
     ///
-    /// Before the timeout, a plan ends with `Cancel` if its current step has an obstacle, or if the
-    /// peers were changed outside this plan. Each step up to and including the
-    /// current one explains one rise of `conf_ver`, if the region's peers show its change. Any
-    /// further rise since `epoch` is someone else's change.
+    /// - `Success` if all steps are done, however late.
+    /// - `Timeout` if it is unfinished more than `timeout` after `started`.
+    /// - `Cancel` if the region cannot take the current step, or if someone else has changed its
+    ///   peers since `epoch`. The plan was safe only for the peers that it was made for. Each
+    ///   change of peers raises `conf_ver` by one. The plan's own changes never cancel it, even
+    ///   while its new peer is catching up.
     pub fn advance(&mut self, region: &RegionInfo, now: Millis, timeout: Millis) -> Next {
         // BEGIN SOLUTION 3C.operator
         while self.steps.get(self.at).is_some_and(|step| step.is_done(region)) {
@@ -138,8 +138,8 @@ impl Operator {
     }
 }
 
-/// Formats an operator, with the current step in brackets: `region 4 balance-region: add learner 9
-/// on s3, [promote 9 on s3], remove from s1`.
+/// Formats an operator, with the current step in brackets: `region 4 admin: transfer to s2,
+/// [remove from s1]`.
 impl fmt::Display for Operator {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "region {} {}:", self.region, self.why)?;

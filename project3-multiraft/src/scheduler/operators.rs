@@ -60,18 +60,16 @@ impl Operators {
         self.history.iter()
     }
 
-    /// Accepts an operator, which then runs and counts against the store limits. Refuses it if:
+    /// Starts an operator, unless it is refused.
     ///
-    /// - it has no steps;
-    /// - the region has changed since it was planned (its epoch differs), or has no known leader;
-    /// - the region has an operator that is at least as urgent. A less urgent one is replaced
-    ///   instead, and ends with `Replace`;
-    /// - a store has used up its limit, either for peers added there or for peers removed there.
-    ///
-    /// A refused operator changes nothing: it takes from no store's budget, and replaces nothing.
+    /// - An operator needs steps, and a known leader to send them to.
+    /// - A region has one operator. A running one gives way only to a more urgent one, and then
+    ///   ends with `Replace`.
+    /// - No store gains or loses peers faster than its two budgets allow.
+    /// - A refused operator changes nothing.
     ///
     /// # Errors
-    /// A human-readable reason.
+    /// A human-readable reason for the refusal.
     pub fn add(
         &mut self,
         operator: Operator,

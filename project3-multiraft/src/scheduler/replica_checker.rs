@@ -8,26 +8,20 @@ use super::board::Board;
 use super::proposal::{Change, Kind, Proposal};
 use super::region::{RegionInfo, is_voter};
 
-/// Returns the repair for a region's most urgent problem, or `None` if it has no problem or that
-/// one cannot be repaired now. The problems, most urgent first:
+/// Returns the region's next repair, or `None` if it needs none or has to wait. One repair after
+/// the other leads to exactly `max_replicas` voters, no learner, and no peer on a store that is
+/// lost or leaving. This holds for the tail, too.
 ///
-/// 1. A *learner* was left over by an operator that ended early, for example because the scheduler
-///    restarted. If the region has enough voters, or the learner's store is lost, it is removed
-///    (`remove-orphan-learner`). Otherwise it is promoted (`promote-learner`), but only when it is
-///    neither pending nor down. Until then the region waits.
-/// 2. A peer is on a *lost* store ([`Board::is_lost`]). It moves to another store
-///    (`replace-down-replica`). If the region has more than `max_replicas` voters, the peer is only
-///    removed (`remove-extra-replica`).
-/// 3. Voters are *missing*: one is added (`make-up-replica`).
-/// 4. There are *too many* voters: one is removed (`remove-extra-replica`). The first choice is one
-///    on a leaving store, then one that is down or pending, then one that does not lead, then the
-///    one on the fullest store.
-/// 5. A peer is on a *leaving* store ([`Board::is_leaving`]). It moves to another store
-///    (`replace-offline-replica`).
-///
-/// A new peer goes to the first of [`Board::targets`] that has no peer of the region. If there is
-/// no such store, the result is `None`: removing a peer without adding one is worse. The tail
-/// is treated like any other region.
+/// - A leftover learner is settled first. If a voter is missing and the learner's store is not
+///   lost, the region waits until the learner is neither pending nor down, and keeps it. Otherwise
+///   it goes.
+/// - A missing voter is more urgent than a leaving store, which still has its copy.
+/// - A needed voter stays until another store takes its place, because even a lost store may come
+///   back. A voter that is not needed costs no snapshot.
+/// - A new peer goes to the emptiest of [`Board::targets`] that can have it.
+/// - Of too many voters, the least useful one goes. From worst to best: on a lost store, on a
+///   leaving store, down or pending, a follower, the leader. Among equals, the fullest store loses
+///   its peer.
 pub fn check_replicas(board: &Board<'_>, region: &RegionInfo) -> Option<Proposal> {
     // BEGIN SOLUTION 3C.replica_checker
     let propose = |why, change| Some(propose(region, why, change));

@@ -52,9 +52,11 @@ pub enum Step {
 }
 
 impl Step {
-    /// Returns true if the region shows the result of this step. For a step that adds or promotes a
-    /// peer, the peer with this id must be there *and* must not be pending. After [`Step::AddPeer`]
-    /// and [`Step::PromoteLearner`] it must also be a voter.
+    /// Returns true if the region shows the result of this step, so that the next step can rely on
+    /// it.
+    ///
+    /// A peer that is added or promoted counts only if it is this step's peer and has caught up. It
+    /// needs a vote only if the step gives it one.
     pub fn is_done(&self, region: &RegionInfo) -> bool {
         // BEGIN SOLUTION 3C.steps
         match *self {

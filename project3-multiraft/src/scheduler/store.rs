@@ -81,9 +81,8 @@ impl StoreInfo {
         }
     }
 
-    /// Returns true if a new peer may be placed on this store. Its state must be `Up`, its health
-    /// [`Health::Alive`]. It must not report itself as busy, and [`adding`](Self::adding) must have
-    /// room for one more peer.
+    /// Returns true if a new peer may be placed on this store: the store is meant to stay, it is
+    /// known to be alive, it does not report itself as busy, and its limit allows one more peer.
     pub fn is_target(&self, now: Millis, config: &Config) -> bool {
         // BEGIN SOLUTION 3C.places
         let busy = self.stats.as_ref().is_some_and(|stats| stats.is_busy);
@@ -94,11 +93,9 @@ impl StoreInfo {
         // END SOLUTION
     }
 
-    /// Returns true if balancing may take a peer from this store. Its state must be `Up`, its
-    /// health [`Health::Alive`], and [`removing`](Self::removing) must have room for one more peer.
-    ///
-    /// The replica checker does not ask this: it takes peers from stores *because* they are lost or
-    /// leaving.
+    /// Returns true if balancing may take a peer from this store: its limit allows that, and it is
+    /// alive and meant to stay. Other stores are left to the replica checker. A busy store may well
+    /// lose a peer.
     pub fn is_source(&self, now: Millis, config: &Config) -> bool {
         // BEGIN SOLUTION 3C.places
         self.store.state() == StoreState::Up

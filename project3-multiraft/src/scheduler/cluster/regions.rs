@@ -45,22 +45,20 @@ impl Cluster {
         Ok(())
     }
 
-    /// Updates the map with a region from a leader's report, unless the report is stale. The report
-    /// is stale if the map already has one of these:
+    /// Updates the map with a leader's report, unless the report is stale. Reports arrive in any
+    /// order, and some come from deposed leaders, but the map never goes back:
     ///
-    /// - the same region with a larger `version` or a larger `conf_ver` (one of them is enough,
-    ///   since they count different changes);
-    /// - the same region with the same epoch and a larger term, which was reported by a later
-    ///   leader;
-    /// - another region that overlaps the reported range and has a larger `version`.
+    /// - Neither counter of a region's epoch ever falls. While the epoch stays the same, the term
+    ///   does not fall either.
+    /// - No key passes to a region with a smaller `version`. The other numbers of two different
+    ///   regions cannot be compared.
     ///
-    /// A report with the same epoch and term is accepted: the leader, the size and the pending
-    /// peers can change while the epoch stays the same. The report replaces all regions that
-    /// overlap it.
+    /// Every other report is accepted. The map then has all that it says, and no region that
+    /// overlaps it.
     ///
-    /// The region is saved under `saved::region_key` only if it is new, or if its range, epoch or
-    /// peers have changed. The saved entries of the replaced regions are deleted. These writes do
-    /// not delay the answer.
+    /// The disk follows the map, so that a restart finds the same ranges, epochs and peers under
+    /// `saved::region_key`. A report that changes none of these writes nothing. No answer waits for
+    /// these writes, because leaders will report again.
     ///
     /// # Errors
     /// The report is stale (INVALID_VALUE). Then nothing has changed.

@@ -33,9 +33,9 @@ impl Cluster {
         AskBatchSplitResponse { header, ids: ids.unwrap_or_default() }
     }
 
-    /// Allocates ids for `count` new regions. Each gets a region id, and one peer id for each peer
-    /// of `region`, in the same order. Every call returns new ids, even if a region asks again: the
-    /// first answer may have been used.
+    /// Allocates ids for `count` new regions: for each region, and for each of its peers. A new
+    /// region has as many peers as `region`. All ids are new, even if a region asks again, because
+    /// the first answer may have been used.
     ///
     /// # Errors
     /// - REGION_NOT_FOUND: the region is unknown.

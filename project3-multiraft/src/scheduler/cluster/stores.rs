@@ -105,11 +105,10 @@ impl Cluster {
         Ok(TsoResponse { header: self.header(None), count: request.count, timestamp })
     }
 
-    /// Returns the next `count` timestamps. They come from [`Tso`](standalone::pd::Tso), which may
-    /// need a new bound first.
+    /// Returns the next `count` timestamps of [`Tso`](standalone::pd::Tso).
     ///
-    /// A new bound is saved under `saved::TSO_BOUND`, and this answer waits until it is on disk. So
-    /// `Tso` may treat the bound as saved at once.
+    /// No crash repeats a timestamp: before an answer leaves, the bound that `Tso` relies on is on
+    /// disk, under `saved::TSO_BOUND`.
     ///
     /// # Errors
     /// `Tso` refuses the count (INVALID_VALUE).
@@ -206,20 +205,17 @@ impl Cluster {
         }
     }
 
-    /// Adds a store, or updates a known one:
+    /// Adds a store, or updates a known one. Afterwards the scheduler has the store as announced,
+    /// also after a crash, and its silence counts from `now`.
     ///
-    /// - The id must not be 0. Otherwise: INVALID_VALUE.
-    /// - A tombstone cannot come back: STORE_TOMBSTONE.
-    /// - No other store may have the same address, except tombstones. Otherwise: DUPLICATED_ENTRY.
-    ///   (After a lost disk, a machine comes back with a new id and its old address. An
-    ///   administrator must first remove the old store, because the scheduler cannot know that it
-    ///   is gone.)
-    /// - A known store may change its address, labels and version, but *not its state*. The
-    ///   scheduler decides the state. A store that is being emptied does not know that, and
-    ///   announces itself as `Up` at each restart. A known store also keeps its budgets.
-    /// - A new store is `Up`, whatever it announces.
+    /// Only the scheduler decides a store's *state*, which is `Up` at first. A store that is being
+    /// emptied does not know that. No announcement renews a store's budgets, either.
     ///
-    /// An accepted store is on disk before the answer leaves, and its `heard` is `now`.
+    /// # Errors
+    /// - INVALID_VALUE: the id is 0.
+    /// - STORE_TOMBSTONE: the store was removed for good.
+    /// - DUPLICATED_ENTRY: another store has this address, and is not a tombstone. The scheduler
+    ///   cannot know that the other store is gone, until an administrator removes it.
     fn announce(&mut self, store: metapb::Store, now: Millis) -> Result<(), Error> {
         // BEGIN SOLUTION 3C.announce
         let mut store = store;
