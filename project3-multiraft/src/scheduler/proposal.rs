@@ -33,14 +33,14 @@ impl Kind {
 /// One change to a region's peers or leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Change {
-    /// Moves a peer: adds one on another store, then removes the old one.
+    /// Replaces a voter with a new one on another store.
     Move {
         /// The old peer's store.
         from: u64,
         /// The new peer's store.
         to: u64,
     },
-    /// Adds a peer.
+    /// Adds a voter.
     Add {
         /// The new peer's store.
         to: u64,
@@ -76,14 +76,22 @@ pub struct Proposal {
 }
 
 impl Proposal {
-    /// Turns the changes into steps. New peers get their ids from `ids`. The group stays safe
-    /// throughout:
+    /// Turns the changes into steps, which an operator takes one at a time. Afterwards the region
+    /// has the requested peers and leader. A store may fail in between, so:
     ///
-    /// - A move adds the new peer before it removes the old one. The new peer starts as a learner,
-    ///   so it does not count for a majority while it has no data.
-    /// - A leader is not removed. It first hands over to the new peer, or to another voter that can
-    ///   lead.
+    /// - No new peer has a vote before it has the data.
+    /// - A move never leaves the group with fewer voters, not even for one step.
+    /// - The region is never without a leader. Leadership moves only on request or if it must, to a
+    ///   peer that can lead. If the leader's own peer moves, the new peer leads.
+    ///
+    /// Each new peer gets one id from `ids`. No other id is drawn, because a scheduler that has
+    /// just started has none to give.
+    ///
+    /// An impossible change causes no panic. Its steps do not matter, because the operator checks
+    /// them.
+    #[allow(unused_mut, reason = "an unwritten hole does not call `ids`")]
     pub fn steps(&self, region: &RegionInfo, mut ids: impl FnMut() -> u64) -> Vec<Step> {
+        // BEGIN SOLUTION 3C.plan
         let mut steps = Vec::new();
         let mut leader = region.leader_store();
         for change in &self.changes {
@@ -119,5 +127,6 @@ impl Proposal {
             }
         }
         steps
+        // END SOLUTION
     }
 }

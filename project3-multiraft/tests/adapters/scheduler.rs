@@ -1,14 +1,15 @@
 //! The subject of stage 3C: answers the suite's inputs with this crate's scheduler.
 
 use multiraft::scheduler::{
-    self as pd, Change, Cluster, Config, Kind, Next, Operator, Policy, RegionInfo, RegionMap,
+    self as pd, Change, Cluster, Config, Kind, Next, Operator, Policy, Proposal, RegionInfo,
+    RegionMap,
 };
 use multiraft_suite::harness::scheduler::protocol::{self, Effect, Input, Now, Scheduler};
 use prost::Message;
 use proto::metapb::RegionEpoch;
 use proto::pdpb::{self, ResponseHeader};
 use serde_bytes::ByteBuf;
-use sim::seam::Subject;
+use sim::seam::{Subject, read_frame, write_frame};
 
 /// The id of a new cluster in these tests.
 const CLUSTER: u64 = 7;
@@ -75,6 +76,9 @@ impl Subject<Scheduler> for Placement {
                 for (method, request) in calls {
                     let answer = match method.as_str() {
                         protocol::PUT_REGION => Ok(self.put_region(&request)),
+                        protocol::PLAN => Ok(plan(&request)),
+                        protocol::PLACES => Ok(places(self.cluster(), now)),
+                        protocol::HISTORY => Ok(history(self.cluster())),
                         _ => call(self.cluster(), &method, &request, now),
                     };
                     effects.extend(self.effects(vec![Effect::Answer(answer)]));
@@ -117,13 +121,52 @@ impl Placement {
     }
 }
 
+fn plan(mut request: &[u8]) -> ByteBuf {
+    let (region, changes, promote): (ByteBuf, Vec<protocol::Change>, Vec<u64>) =
+        read_frame(&mut request).ok().flatten().expect("the judge sends well-formed requests");
+    let region = info(&region);
+    let promote = promote.into_iter().map(|store| Change::Promote { store });
+    let changes = changes.into_iter().map(change).chain(promote).collect();
+    let proposal = Proposal { region: region.id(), kind: Kind::Admin, why: "a test", changes };
+    let mut drawn = 0;
+    let steps = proposal.steps(&region, || {
+        drawn += 1;
+        protocol::FIRST_PLAN_ID + drawn - 1
+    });
+    let steps: Vec<protocol::Step> = steps.into_iter().map(planned).collect();
+    frame(|out| write_frame(out, &(steps, drawn)))
+}
+
+fn places(cluster: &Cluster, now: Now) -> ByteBuf {
+    let stores = |fits: fn(&pd::StoreInfo, u64, &Config) -> bool| -> Vec<u64> {
+        let fit = cluster.stores().filter(|info| fits(info, now.uptime, cluster.config()));
+        fit.map(pd::StoreInfo::id).collect()
+    };
+    let places = (stores(pd::StoreInfo::is_target), stores(pd::StoreInfo::is_source));
+    frame(|out| write_frame(out, &places))
+}
+
+fn history(cluster: &Cluster) -> ByteBuf {
+    let ends: Vec<i32> = cluster.operators().history().map(|ended| ended.status.into()).collect();
+    frame(|out| write_frame(out, &ends))
+}
+
+fn frame(write: impl FnOnce(&mut Vec<u8>) -> std::io::Result<()>) -> ByteBuf {
+    let mut out = Vec::new();
+    write(&mut out).expect("a small answer");
+    out.into()
+}
+
 fn call(cluster: &mut Cluster, method: &str, request: &[u8], now: Now) -> Result<ByteBuf, String> {
     let (up, wall) = (now.uptime, now.wall);
     let answer = match method {
         "Bootstrap" => cluster.bootstrap(decode(request), up).encode_to_vec(),
         "IsBootstrapped" => cluster.is_bootstrapped(&decode(request)).encode_to_vec(),
         "AllocID" => cluster.alloc_id(&decode(request)).encode_to_vec(),
-        "Tso" => cluster.tso(&decode(request), wall).map_err(|e| e.message)?.encode_to_vec(),
+        "Tso" => {
+            let text = |error: pdpb::Error| format!("{:?}: {}", error.r#type(), error.message);
+            cluster.tso(&decode(request), wall).map_err(text)?.encode_to_vec()
+        }
         "PutStore" => cluster.put_store(decode(request), up).encode_to_vec(),
         "GetStore" => cluster.get_store(&decode(request)).encode_to_vec(),
         "GetAllStores" => cluster.get_all_stores(&decode(request)).encode_to_vec(),
@@ -174,6 +217,16 @@ fn step(step: protocol::Step) -> pd::Step {
         protocol::Step::Promote(store, peer) => pd::Step::PromoteLearner { store, peer },
         protocol::Step::Transfer(to) => pd::Step::TransferLeader { to },
         protocol::Step::Remove(store) => pd::Step::RemovePeer { store },
+    }
+}
+
+fn planned(step: pd::Step) -> protocol::Step {
+    match step {
+        pd::Step::AddLearner { store, peer } => protocol::Step::AddLearner(store, peer),
+        pd::Step::AddPeer { store, peer } => protocol::Step::AddPeer(store, peer),
+        pd::Step::PromoteLearner { store, peer } => protocol::Step::Promote(store, peer),
+        pd::Step::TransferLeader { to } => protocol::Step::Transfer(to),
+        pd::Step::RemovePeer { store } => protocol::Step::Remove(store),
     }
 }
 

@@ -25,13 +25,14 @@ pub(super) fn leaders(limit: u64) -> Settings {
 
 // Starts a cluster with these stores, as pairs of id and size. Each store gets one region of its
 // size, which is too large to move. The regions from the bootstrap are moved to a store that is
-// being emptied, so they do not count.
+// being emptied, so they do not count. A failure lists all of these.
 pub(super) fn opened<'w, 'a>(
     run: &'w mut World<'a>,
     settings: Settings,
     stores: &[(u64, u64)],
 ) -> Outcome<Pd<'w, 'a>> {
     let mut pd = Pd::start(run, settings)?;
+    pd.list_cluster();
     pd.open_with_tail(1)?;
     for id in stores.iter().map(|(id, _)| *id).filter(|id| *id != 1).chain([GARAGE]) {
         let store = Some(Store { id, ..store(id) });
@@ -59,7 +60,7 @@ pub(super) fn region(id: u64, stores: &[u64]) -> Shape {
 
 // Waits one second, and carries out all orders for these regions. Returns the peers that have
 // moved: the region, the old store and the new store.
-fn moved(pd: &mut Pd, shapes: &mut [Shape]) -> Outcome<Vec<(u64, u64, u64)>> {
+pub(super) fn moved(pd: &mut Pd, shapes: &mut [Shape]) -> Outcome<Vec<(u64, u64, u64)>> {
     let alive: BTreeSet<u64> = (0..=GARAGE).collect();
     pd.wait(1000)?;
     let mut orders = pd.take_orders();
@@ -70,7 +71,7 @@ fn moved(pd: &mut Pd, shapes: &mut [Shape]) -> Outcome<Vec<(u64, u64, u64)>> {
         let Some(shape) = shapes.iter_mut().find(|shape| shape.id == order.region_id) else {
             return Err(Failure::broke(
                 "a region that must stay was ordered to move",
-                "only the regions of this test may get an order",
+                "the region is too large, has too few peers, or is on a leaving store",
                 told(&order),
             ));
         };
@@ -93,21 +94,42 @@ fn moved(pd: &mut Pd, shapes: &mut [Shape]) -> Outcome<Vec<(u64, u64, u64)>> {
     Ok(moves)
 }
 
-fn expect_move(pd: &mut Pd, shapes: &mut [Shape], wanted: (u64, u64, u64), why: &str) -> Outcome {
-    let before: Vec<String> = shapes.iter().map(ToString::to_string).collect();
+pub(super) fn expect_move(
+    pd: &mut Pd,
+    shapes: &mut [Shape],
+    wanted: (u64, u64, u64),
+    why: &str,
+) -> Outcome {
     let seen = moved(pd, shapes)?;
-    expect_eq(
-        || format!("wrong moves (region, from, to) with {why}; regions: {}", before.join("; ")),
-        &vec![wanted],
-        &seen,
-    )
+    if seen == [wanted] {
+        return Ok(());
+    }
+    let named = |(id, from, to): &(u64, u64, u64)| format!("r{id} from s{from} to s{to}");
+    let seen: Vec<String> = seen.iter().map(named).collect();
+    Err(Failure::broke(
+        if seen.is_empty() {
+            "balance-region finds no move, although there is a good one"
+        } else {
+            "balance-region does not make the best move"
+        },
+        format!("the best move is {} ({why})", named(&wanted)),
+        if seen.is_empty() {
+            "no peer moved".into()
+        } else {
+            format!("moved: {}", seen.join(", "))
+        },
+    ))
 }
 
-fn expect_rest(pd: &mut Pd, why: &str) -> Outcome {
+pub(super) fn expect_rest(pd: &mut Pd, why: &str) -> Outcome {
     for _ in 0..3 {
         pd.wait(1000)?;
         if let Some(order) = pd.take_orders().first() {
-            return Err(Failure::broke("an order came in a balanced cluster", why, told(order)));
+            return Err(Failure::broke(
+                "balancing gives an order, although there is no good one",
+                why,
+                told(order),
+            ));
         }
     }
     Ok(())
@@ -231,28 +253,16 @@ fn only_regions_with_all_their_replicas_move(run: &mut World) -> Outcome {
 /// Hint: `continue`, not `return`.
 fn if_the_fullest_store_is_stuck_the_next_is_tried(run: &mut World) -> Outcome {
     let mut pd = opened(run, regions(1), &[(1, 500), (2, 200), (3, 80), (4, 20)])?;
-    // The fullest store has only peers of a region that the emptiest store has, too.
-    let mut shapes =
-        [region(20, &[1, 3, 4]).of(60), region(21, &[2, 3, 4]), region(22, &[3, 2, 1])];
-    shapes[1] = region(21, &[2, 3, 1]).of(5);
-    shapes[1].peers.remove(2);
-    shapes[1].peers.push(proto::metapb::Peer { id: 555, store_id: GARAGE, ..Default::default() });
-    for shape in &shapes[..2] {
+    let stuck = Shape { down: vec![3], ..region(20, &[1, 2, 3]).of(60) };
+    let mut shapes = [stuck, region(21, &[2, 3, GARAGE]).of(5)];
+    for shape in &shapes {
         pd.beat(shape)?;
     }
-    // With sizes 560, 205, 145 and 80, region 20 could only move from store 1 to store 2 (355 >
-    // 120). So it gets a peer that is down, and must stay.
-    pd.beat(&Shape { conf_ver: 6, ..region(20, &[1, 2, 4]).of(60) })?;
-    shapes[0] = Shape { conf_ver: 6, ..region(20, &[1, 2, 4]).of(60) };
-    pd.beat(&Shape { conf_ver: 7, ..region(20, &[1, 2, 3]).of(60) })?;
-    shapes[0] = Shape { conf_ver: 7, ..region(20, &[1, 2, 3]).of(60) };
-    shapes[0].down = vec![3];
-    pd.beat(&shapes[0])?;
     expect_move(
         &mut pd,
-        &mut shapes[..2],
+        &mut shapes,
         (21, 2, 4),
-        "only region 20 on the fullest store, with a peer that is down",
+        "nothing can leave s1: r101 has one peer, and r20 has a peer that is down",
     )
 }
 
@@ -353,7 +363,7 @@ fn stores_can_be_compared_by_count(run: &mut World) -> Outcome {
 
 // Waits one second, and carries out all transfers for these regions. Returns each region with its
 // new leader's store.
-fn transferred(pd: &mut Pd, shapes: &mut [Shape]) -> Outcome<Vec<(u64, u64)>> {
+pub(super) fn transferred(pd: &mut Pd, shapes: &mut [Shape]) -> Outcome<Vec<(u64, u64)>> {
     pd.wait(1000)?;
     let mut seen = Vec::new();
     for order in pd.take_orders() {
@@ -475,6 +485,7 @@ fn if_the_first_leader_cannot_move_the_next_is_tried(run: &mut World) -> Outcome
 fn the_tail_stays_where_it_is(run: &mut World) -> Outcome {
     let settings = Settings { leader_schedule_limit: 4, ..regions(4) };
     let mut pd = Pd::start(run, settings)?;
+    pd.list_cluster();
     pd.open_with_tail(4)?;
     let mut first = Shape::new(1, "", "a").on(&[1, 2, 3]).at(3, 3);
     first.size = 1000;
@@ -502,7 +513,7 @@ fn the_tail_stays_where_it_is(run: &mut World) -> Outcome {
 // graded: 3C after 3C.balance_leader, chapter-3c.md#plans
 /// A more urgent operator replaces a less urgent one of the same region.
 ///
-/// Hint: `Kind` is ordered by urgency.
+/// Hint: look at `Operators::add`. `Kind` is ordered by urgency.
 fn a_more_urgent_plan_takes_the_place_of_balance(run: &mut World) -> Outcome {
     let mut pd = opened(run, leaders(1), &[(1, 0), (2, 0)])?;
     let shapes: Vec<Shape> = (20..24).map(|id| region(id, &[1, 2])).collect();

@@ -1,11 +1,11 @@
 //! The scheduler's choices when the first candidate does not fit: a store has used up a limit, or
 //! a region cannot move.
 
-use proto::pdpb::PutStoreRequest;
-use sim::failure::{Failure, Outcome};
+use proto::pdpb::{OperatorStatus, PutStoreRequest};
+use sim::failure::{Failure, Outcome, expect_eq};
 
 use super::balance::{GARAGE, leaders, opened, region, regions};
-use crate::harness::scheduler::protocol::{Change, Scheduler, Settings};
+use crate::harness::scheduler::protocol::{Change, HISTORY, Scheduler, Settings};
 use crate::harness::scheduler::world::{Pd, Shape, World, store, told};
 
 holes::graded_tests!(Scheduler);
@@ -43,7 +43,7 @@ fn expect_plan(
 }
 
 /// Starts an operator that must be accepted.
-fn start(pd: &mut Pd, region: u64, change: Change) -> Outcome {
+pub(super) fn start(pd: &mut Pd, region: u64, change: Change) -> Outcome {
     let fact = "the region has no operator, and the store has not used this limit";
     expect_plan(pd, region, change, true, "a valid operator was refused", fact)
 }
@@ -269,4 +269,26 @@ fn a_refused_operator_replaces_nothing(run: &mut World) -> Outcome {
         return Err(Failure::broke("a refused operator has ended the running one", fact, seen));
     }
     Ok(())
+}
+
+// graded: 3C after 3C.balance_leader, chapter-3c.md#plans, since 0.1.16
+/// An operator that gives way to a more urgent one ends with `Replace`.
+///
+/// Otherwise it would be missing from the history and the metrics.
+///
+/// Hint: in `Operators::add`, do not just overwrite the old operator.
+fn a_replaced_operator_is_in_the_history(run: &mut World) -> Outcome {
+    let mut pd = opened(run, leaders(1), &EMPTY[..3])?;
+    report(&mut pd, [region(10, &[1]), region(20, &[1, 2])])?;
+    let fact = "s1 leads two regions and s2 none";
+    expect_order(&mut pd, Some(2), "balance-leader has done nothing", fact)?;
+    let fact = "r20 has an operator of balance-leader, which is less urgent";
+    expect_plan(&mut pd, 20, Change::Add(3), true, "an urgent operator was refused", fact)?;
+    let ends: Vec<i32> = pd.inspect(HISTORY, &())?;
+    let ends: Vec<_> = ends.into_iter().flat_map(OperatorStatus::try_from).collect();
+    expect_eq(
+        || "wrong ends of operators in the history".into(),
+        &vec![OperatorStatus::Replace],
+        &ends,
+    )
 }

@@ -150,7 +150,7 @@ fn all_replicas_of_a_lost_store_are_replaced(run: &mut World) -> Outcome {
 /// A crash loses the operators, but not the ids. The scheduler must not use an id twice, and must
 /// not base an order on an old map.
 ///
-/// Hint: after a restart, wait until most leaders have reported before you schedule anything.
+/// Hint: a crash can interrupt a move after any step. The replica checker must repair what is left.
 fn a_restarted_scheduler_finishes_its_moves(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, settings(16))?;
     let mut fake = cluster(&mut pd, 60, 4, 8)?;

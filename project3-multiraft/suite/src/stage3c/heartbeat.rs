@@ -54,6 +54,16 @@ fn expect_owner(pd: &mut Pd, key: &[u8], wanted: u64) -> Outcome {
     expect_eq(|| format!("wrong region for the key {} (0: none)", show(key)), &wanted, &seen)
 }
 
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.16
+/// The map has a region as soon as its leader has reported it.
+///
+/// Hint: `RegionMap::put`.
+fn a_reported_region_is_in_the_map(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    pd.beat(&eight())?;
+    expect_known(&mut pd, &eight())
+}
+
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
 /// A report with the same epoch as the known region is accepted.
 ///

@@ -60,7 +60,7 @@ fn expect(what: &str, key: &[u8], answer: &GetRegionResponse, wanted: u64) -> Ou
 /// The first region starts at the empty key.
 ///
 /// Hint: take the last region that starts at or before the key. Then check whether it reaches the
-/// key.
+/// key. If no key is found at all, look at `put`, which has filled the map.
 fn a_key_belongs_to_one_region(run: &mut World) -> Outcome {
     let mut pd = Pd::start_on(run, Settings::default(), disk(&shapes()))?;
     let cases: [(&[u8], u64); 9] = [
@@ -116,6 +116,15 @@ fn the_region_before_ends_where_this_one_starts(run: &mut World) -> Outcome {
         expect("the region before the one with the key", key, &answer, id)?;
     }
     Ok(())
+}
+
+// graded: 3C after 3C.region_map, chapter-3c.md#the-map, since 0.1.16
+/// A key in a hole has no region, so no region comes before it.
+///
+/// Hint: the last region that starts before the key may not contain it.
+fn a_key_in_a_gap_has_no_region_before(run: &mut World) -> Outcome {
+    let mut pd = Pd::start_on(run, Settings::default(), disk(&shapes()))?;
+    expect("the region before the one with the key", b"g", &pd.get_prev_region(b"g")?, 0)
 }
 
 // graded: 3C after 3C.region_map, chapter-3c.md#the-map

@@ -1,16 +1,20 @@
 //! Stage 3C: the scheduler.
 //!
 //! The tests begin with ids and timestamps, the region map, stores, heartbeats and splits, and a
-//! scheduler whose disk was restored from an older copy. Then come operators, replicas and balance.
-//! The last tests run whole clusters of simulated stores.
+//! scheduler whose disk was restored from an older copy. Then come plans, operators, replicas and
+//! balance. The last tests run whole clusters of simulated stores.
 
 mod balance;
 mod choices;
 mod cluster;
 mod heartbeat;
 mod map;
+mod moves;
 mod numbers;
 mod operator;
+mod places;
+mod plan;
+mod progress;
 mod records;
 mod replicas;
 mod restore;
@@ -34,7 +38,11 @@ pub fn tests() -> Vec<Test<Scheduler>> {
         split::tests(),
         records::tests(),
         restore::tests(),
+        plan::tests(),
+        places::tests(),
+        progress::tests(),
         operator::tests(),
+        moves::tests(),
         balance::tests(),
         replicas::tests(),
         choices::tests(),

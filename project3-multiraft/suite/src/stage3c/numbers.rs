@@ -201,7 +201,7 @@ fn a_batch_of_timestamps_is_counted_from_its_end(run: &mut World) -> Outcome {
 ///
 /// It may be up to five seconds ahead. Locks expire by these timestamps.
 ///
-/// Hint: use `now.wall`, not the uptime.
+/// Hint: give `Tso` the clock as it is, and return the timestamp that `Tso` returns.
 fn a_timestamp_is_near_the_clock(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     for _ in 0..20 {
@@ -218,4 +218,20 @@ fn a_timestamp_is_near_the_clock(run: &mut World) -> Outcome {
         ));
     }
     Ok(())
+}
+
+// graded: 3C after 3C.tso, chapter-3c.md#ids-and-timestamps, since 0.1.16
+/// The error for an impossible count of timestamps is INVALID_VALUE.
+///
+/// It tells the client that the same request will never succeed.
+fn an_impossible_count_is_an_invalid_value(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    match pd.try_call(TsoRequest { count: 0, ..Default::default() })? {
+        Err(text) if text.starts_with("InvalidValue") => Ok(()),
+        answer => Err(Failure::broke(
+            "wrong error for a request for 0 timestamps",
+            "expected: InvalidValue",
+            format!("seen:     {}", answer.err().unwrap_or_else(|| "no error".into())),
+        )),
+    }
 }

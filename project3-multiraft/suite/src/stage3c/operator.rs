@@ -14,7 +14,7 @@ use crate::harness::scheduler::world::{Pd, Shape, World, nonsense, peer_id, told
 
 holes::graded_tests!(Scheduler);
 
-fn eight() -> Shape {
+pub(super) fn eight() -> Shape {
     Shape::new(8, "c", "f").on(&[1, 2, 3]).at(3, 5)
 }
 
@@ -69,6 +69,16 @@ fn look(pd: &mut Pd, step: Step, shape: &Shape) -> Outcome<(bool, RegionHeartbea
     Ok((done, order))
 }
 
+// graded: 3C after 3C.steps, chapter-3c.md#plans, since 0.1.16
+/// A promotion is not done while the new voter is pending.
+///
+/// The next step may rely on this voter for a majority.
+fn a_pending_voter_completes_no_promotion(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    let (done, _) = look(&mut pd, Step::Promote(4, 900), &moving()[2].clone().pending_on(4))?;
+    expect_eq(|| "a promotion counts as done, but its peer is pending".into(), &false, &done)
+}
+
 // graded: 3C after 3C.steps, chapter-3c.md#plans
 /// An order has the region's id, epoch and leader, and exactly one change.
 ///
@@ -113,11 +123,21 @@ fn an_order_names_region_epoch_leader_and_change(run: &mut World) -> Outcome {
     Ok(())
 }
 
-const MOVE: [Step; 4] =
+// graded: 3C after 3C.steps, chapter-3c.md#plans, since 0.1.16
+/// An order to remove a learner has the peer as the region lists it, with its role.
+fn a_learner_is_removed_as_a_learner(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    let shape = eight().with_learner(4, 900);
+    let (_, order) = look(&mut pd, Step::Remove(4), &shape)?;
+    let peer = order.change_peer.and_then(|change| change.peer);
+    expect_eq(|| "wrong peer in the order to remove a learner".into(), &shape.peer_on(4), &peer)
+}
+
+pub(super) const MOVE: [Step; 4] =
     [Step::AddLearner(4, 900), Step::Promote(4, 900), Step::Transfer(4), Step::Remove(1)];
 
 // Returns the states of region 8 during `MOVE`, which was planned at conf_ver 5.
-fn moving() -> [Shape; 5] {
+pub(super) fn moving() -> [Shape; 5] {
     let learner = eight().with_learner(4, 900).at(3, 6);
     let mut voter = learner.clone().at(3, 7);
     voter.peers[3].set_role(PeerRole::Voter);
@@ -127,9 +147,15 @@ fn moving() -> [Shape; 5] {
     [eight(), learner, voter, led, gone]
 }
 
-type Advanced = (u64, Result<String, OperatorStatus>);
+pub(super) type Advanced = (u64, Result<String, OperatorStatus>);
 
-fn advance(pd: &mut Pd, steps: &[Step], at: u64, shape: &Shape, now: u64) -> Outcome<Advanced> {
+pub(super) fn advance(
+    pd: &mut Pd,
+    steps: &[Step],
+    at: u64,
+    shape: &Shape,
+    now: u64,
+) -> Outcome<Advanced> {
     let region = shape.beat().encode_to_vec().into();
     let (steps, conf_ver) = (steps.to_vec(), 5);
     let ask = Input::Advance { steps, at, conf_ver, started: 1000, region, now, timeout: 10_000 };
@@ -205,7 +231,7 @@ fn an_operator_ends_when_it_takes_too_long(run: &mut World) -> Outcome {
 /// was made for other peers. The operator's own changes do not end it, and neither does a split,
 /// which changes only the version. A new peer that has not caught up counts as a change, too.
 ///
-/// Hint: use `Step::has_changed_peers` for all steps up to the current one.
+/// Hint: how many of the plan's own changes does the region show? See `Step::has_changed_peers`.
 fn an_operator_ends_when_others_change_the_peers(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     for shape in moving().into_iter().take(4) {
@@ -255,7 +281,7 @@ fn an_operator_ends_when_its_step_is_impossible(run: &mut World) -> Outcome {
     Ok(())
 }
 
-fn started<'w, 'a>(run: &'w mut World<'a>, settings: Settings) -> Outcome<Pd<'w, 'a>> {
+pub(super) fn started<'w, 'a>(run: &'w mut World<'a>, settings: Settings) -> Outcome<Pd<'w, 'a>> {
     let mut pd = Pd::start(run, settings)?;
     pd.open_with_tail(6)?;
     pd.beat(&eight())?;
@@ -263,7 +289,7 @@ fn started<'w, 'a>(run: &'w mut World<'a>, settings: Settings) -> Outcome<Pd<'w,
     Ok(pd)
 }
 
-fn expect_taken(pd: &mut Pd, changes: Vec<Change>) -> Outcome {
+pub(super) fn expect_taken(pd: &mut Pd, changes: Vec<Change>) -> Outcome {
     let what = format!("{changes:?}");
     pd.plan(8, changes)?.map_err(|why| {
         Failure::broke(
@@ -282,7 +308,7 @@ fn expect_refused(pd: &mut Pd, changes: Vec<Change>, why: &str) -> Outcome {
     }
 }
 
-fn status(pd: &mut Pd) -> Outcome<OperatorStatus> {
+pub(super) fn status(pd: &mut Pd) -> Outcome<OperatorStatus> {
     Ok(pd.done(GetOperatorRequest { region_id: 8, ..Default::default() })?.status())
 }
 

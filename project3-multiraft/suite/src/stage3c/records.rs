@@ -2,7 +2,9 @@
 //! state, and the terms of leaders.
 
 use proto::metapb::StoreState;
-use proto::pdpb::{AskBatchSplitRequest, GetStoreRequest, PutStoreRequest, ScanRegionsRequest};
+use proto::pdpb::{
+    AskBatchSplitRequest, ErrorType, GetStoreRequest, PutStoreRequest, ScanRegionsRequest,
+};
 use sim::failure::{Failure, Outcome, expect_eq};
 
 use crate::harness::notation;
@@ -157,6 +159,67 @@ fn every_change_of_a_region_is_saved(run: &mut World) -> Outcome {
         )?;
     }
     Ok(())
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.16
+/// No answer waits until a region is on disk.
+///
+/// A crash may lose the write, because the leader will report again.
+///
+/// Hint: `Outbox` has two ways to write a value.
+fn a_report_does_not_wait_for_the_disk(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    let before = pd.saves;
+    pd.beat(&Shape::new(8, "c", "e").on(&[2]).at(4, 5))?;
+    expect_eq(|| "wrong number of synced saves for a report".into(), &0, &(pd.saves - before))
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.16
+/// A report writes nothing if the region's range, epoch and peers are unchanged.
+///
+/// Each region reports every two seconds, and the disk keeps neither its leader nor its size.
+fn an_unchanged_region_is_not_written_again(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    let before = (pd.saves, pd.unsynced_writes());
+    pd.beat(&Shape { term: 6, ..eight().of(96) })?;
+    if (pd.saves, pd.unsynced_writes()) == before {
+        return Ok(());
+    }
+    Err(Failure::broke(
+        "a report that changes nothing on disk causes a write",
+        "only the term and the size of r8 are new",
+        "the outbox has a write",
+    ))
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.16
+/// The error for a stale report is INVALID_VALUE.
+fn a_stale_report_is_an_invalid_value(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    for stale in [eight().at(2, 5), Shape::new(9, "c", "e").on(&[2]).at(2, 5)] {
+        let seen = pd.beats(vec![stale.beat()])?.pop().flatten().map(|error| error.r#type());
+        let what = || format!("wrong error for the report {stale}; known: {}", eight());
+        expect_eq(what, &Some(ErrorType::InvalidValue), &seen)?;
+    }
+    Ok(())
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#stores, since 0.1.16
+/// An announcement ends a store's silence, as a heartbeat does.
+///
+/// Hint: in `announce`, a known store was heard, too.
+fn an_announcement_is_a_sign_of_life(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    pd.wait(25_000)?;
+    pd.done(PutStoreRequest { store: Some(store(2)), ..Default::default() })?;
+    if pd.by_id(8)?.leader.is_some() {
+        return Ok(());
+    }
+    Err(Failure::broke(
+        "a store counts as silent after its announcement",
+        "s2 was silent for 25 s, and has just announced itself again",
+        "clients are not told of its leader, which happens only for a silent store",
+    ))
 }
 
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#stores, since 0.1.4

@@ -17,6 +17,7 @@ fn settings() -> Settings {
 
 fn opened<'w, 'a>(run: &'w mut World<'a>, stores: u64) -> Outcome<Pd<'w, 'a>> {
     let mut pd = Pd::start(run, settings())?;
+    pd.list_cluster();
     pd.open_with_tail(stores)?;
     Ok(pd)
 }
@@ -44,6 +45,20 @@ fn expect_stores(fake: &Fake, region: u64, wanted: &[u64], why: &str) -> Outcome
         || format!("wrong stores for region {region}: {why}"),
         &wanted,
         &stores_of(fake, region),
+    )
+}
+
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.16
+/// A region with `max_replicas` voters on healthy stores needs no repair.
+fn a_healthy_region_is_left_alone(run: &mut World) -> Outcome {
+    let mut pd = opened(run, 4)?;
+    let mut fake = fake(4, eight(&[1, 2, 3]));
+    // After the second tick, a failure lists the orders of the first.
+    let orders = fake.second(&mut pd)? + fake.second(&mut pd)?;
+    expect_eq(
+        || "wrong number of orders; all regions have three healthy voters".into(),
+        &0,
+        &orders,
     )
 }
 
@@ -100,6 +115,55 @@ fn an_extra_replica_on_a_lost_store_is_not_replaced(run: &mut World) -> Outcome 
     expect_eq(|| "wrong number of peers that were added meanwhile".into(), &0, &fake.added)
 }
 
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.16
+/// An extra replica on a leaving store goes before one that is only down, and is not replaced.
+///
+/// Hint: count the voters before you move a peer away from a leaving store.
+fn an_extra_replica_on_a_leaving_store_is_not_replaced(run: &mut World) -> Outcome {
+    for down in [vec![], vec![2]] {
+        let mut pd = opened(run, 5)?;
+        let mut fake = fake(5, Shape { down, ..eight(&[1, 2, 4, 3]) });
+        pd.beat(&fake.regions[&8])?;
+        pd.remove_store(4)?;
+        fake.leaving.insert(4);
+        fake.settle(&mut pd, 10, 200)?;
+        expect_stores(&fake, 8, &[1, 2, 3], "it had a fourth peer on store 4, which is leaving")?;
+        expect_eq(|| "wrong number of peers that were added meanwhile".into(), &0, &fake.added)?;
+    }
+    Ok(())
+}
+
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.16
+/// Of too many voters, one on a lost store goes before one on a leaving store.
+///
+/// The leaving store still has its copy.
+fn a_lost_replica_goes_before_a_leaving_one(run: &mut World) -> Outcome {
+    let mut pd = opened(run, 5)?;
+    let mut fake = fake(5, eight(&[1, 2, 5, 4]));
+    pd.beat(&fake.regions[&8])?;
+    pd.remove_store(4)?;
+    fake.leaving.insert(4);
+    fake.kill(3);
+    fake.kill(5);
+    pd.now.uptime += 700_000;
+    fake.settle(&mut pd, 10, 200)?;
+    expect_stores(&fake, 8, &[1, 2, 4], "it also had a peer on the lost s5, and no store is free")
+}
+
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.16
+/// Of too many healthy voters, the follower on the fullest store goes.
+///
+/// The leader stays, even if its store is fuller still.
+fn the_extra_follower_on_the_fullest_store_goes(run: &mut World) -> Outcome {
+    let mut pd = opened(run, 5)?;
+    let mut fake = fake(5, eight(&[1, 2, 3, 4]));
+    for (id, stores, size) in [(1, [1, 4, 5], 20), (9, [1, 3, 5], 100)] {
+        fake.regions.insert(id, fake.regions[&id].clone().on(&stores).of(size));
+    }
+    fake.settle(&mut pd, 10, 200)?;
+    expect_stores(&fake, 8, &[1, 2, 4], "it was on s1 to s4; s1 led, and s3 was the next fullest")
+}
+
 // graded: 3C after 3C.replica_checker, chapter-3c.md#replicas
 /// If a store is silent for longer than `max_store_down_time`, its peers are replaced on other
 /// stores.
@@ -131,7 +195,7 @@ fn a_lost_store_is_replaced(run: &mut World) -> Outcome {
 ///
 /// After a restart, the scheduler has not heard from any store yet. This does not make them lost.
 ///
-/// Hint: count the silence from the last message or from the scheduler's start, whichever is later.
+/// Hint: a store that is not alive is not always lost. Ask `Board::is_lost`.
 fn a_store_that_was_silent_for_a_while_is_not_replaced(run: &mut World) -> Outcome {
     let mut pd = opened(run, 4)?;
     let mut fake = fake(4, eight(&[1, 2, 3]));
@@ -214,15 +278,45 @@ fn a_learner_that_was_left_over_is_not_forgotten(run: &mut World) -> Outcome {
     Ok(())
 }
 
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.16
+/// A leftover learner on a lost store is removed, even if a voter is missing.
+///
+/// It will never catch up, so the region must not wait for it.
+fn a_learner_on_a_lost_store_is_removed(run: &mut World) -> Outcome {
+    let mut pd = opened(run, 4)?;
+    let mut fake = fake(4, Shape { down: vec![4], ..eight(&[1, 2]).with_learner(4, 900) });
+    fake.kill(4);
+    pd.now.uptime += 700_000;
+    fake.settle(&mut pd, 10, 200)?;
+    expect_stores(&fake, 8, &[1, 2, 3], "it had two voters, and a learner on a lost store")
+}
+
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.16
+/// A missing voter is added before a peer moves away from a leaving store.
+///
+/// The leaving store still has its copy. If only one store is free, the move would use it up.
+fn a_missing_replica_comes_before_a_leaving_store(run: &mut World) -> Outcome {
+    let mut pd = opened(run, 4)?;
+    let mut fake = fake(4, eight(&[1, 4]));
+    pd.beat(&fake.regions[&8])?;
+    pd.remove_store(4)?;
+    fake.leaving.insert(4);
+    fake.kill(3);
+    pd.now.uptime += 25_000;
+    fake.settle(&mut pd, 10, 200)?;
+    expect_stores(&fake, 8, &[1, 2, 4], "it was on s1 and the leaving s4, and only s2 was free")
+}
+
 // graded: 3C after 3C.balance_region, chapter-3c.md#replicas
 /// The replica checker does not disturb a balance move, however long its snapshot takes.
 ///
 /// During a move, the region has an extra learner, and then an extra voter. The checker must not
 /// remove them. Otherwise balancing and the checker would undo each other's work forever.
 ///
-/// Hint: which operator is running?
+/// Hint: the given code tells a move by its kind, which must be `Kind::Region`.
 fn the_replica_checker_leaves_a_balance_move_alone(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings { region_schedule_limit: 1, ..settings() })?;
+    pd.list_cluster();
     pd.open_with_tail(4)?;
     let mut fake = fake(4, eight(&[1, 2, 3]));
     fake.stuck.insert(4);
@@ -280,7 +374,7 @@ fn peers_stay_if_no_store_can_take_a_new_one(run: &mut World) -> Outcome {
 /// A new peer goes to the emptiest store that is up, alive and not busy, and has no peer of the
 /// region.
 ///
-/// Hint: `StoreInfo::is_target`.
+/// Hint: `Board::targets` has only the eligible stores, the emptiest first.
 fn a_new_peer_goes_to_the_emptiest_eligible_store(run: &mut World) -> Outcome {
     let mut pd = opened(run, 7)?;
     // The sizes are: s3 0 (silent), s4 1 (leaving), s5 0 (busy), s6 32, s7 20.

@@ -86,6 +86,29 @@ fn a_stale_region_gets_no_ids(run: &mut World) -> Outcome {
     pd.done(ask(&shape.at(4, 6), 1)).map(drop)
 }
 
+// graded: 3C after 3C.split, chapter-3c.md#splits, since 0.1.16
+/// A split may ask for 1 to 1,024 new regions. The error for another count, and for an older epoch,
+/// is INVALID_VALUE.
+///
+/// Hint: `MAX_SPLIT` itself is allowed.
+fn a_split_that_cannot_work_is_an_invalid_value(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    pd.open_with_tail(1)?;
+    let shape = Shape::new(8, "c", "f").on(&[1]).at(3, 5);
+    pd.beat(&shape)?;
+    let invalid = Some(ErrorType::InvalidValue);
+    for (version, count, wanted) in
+        [(3, 1_024, None), (3, 1_025, invalid), (3, 0, invalid), (2, 1, invalid)]
+    {
+        let header = pd.call(ask(&shape.clone().at(version, 5), count))?.header;
+        let seen = header.and_then(|header| header.error).map(|error| error.r#type());
+        let what =
+            || format!("wrong error for {count} new regions of r8 at {version}:5; known: 3:5");
+        expect_eq(what, &wanted, &seen)?;
+    }
+    Ok(())
+}
+
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#splits
 /// A reported split is in the map at once, and the new region's leader only after it has reported.
 fn a_reported_split_is_on_the_map(run: &mut World) -> Outcome {

@@ -74,6 +74,31 @@ fn a_store_is_known_when_it_has_announced_itself(run: &mut World) -> Outcome {
     expect_eq(|| "wrong list of all stores".into(), &vec![1, 2], &ids)
 }
 
+// graded: 3C after 3C.announce, chapter-3c.md#stores, since 0.1.16
+/// A known store may change its address, its labels and its version.
+///
+/// Hint: take all of the announcement, except for the state.
+fn a_new_announcement_replaces_the_old_one(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    pd.open_cluster(2)?;
+    let labels = vec![StoreLabel { key: "zone".into(), value: "z2".into() }];
+    let new = Store { address: "127.0.0.1:9".into(), labels, version: "2.0".into(), ..store(2) };
+    put(&mut pd, new.clone())?;
+    expect_eq(|| "a store differs from its second announcement".into(), &new, &get(&mut pd, 2)?)
+}
+
+// graded: 3C after 3C.announce, chapter-3c.md#stores, since 0.1.16
+/// A new store is `Up`, whatever state it announces.
+///
+/// Hint: the state is the scheduler's decision.
+fn a_new_store_is_up(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    pd.open_cluster(1)?;
+    put(&mut pd, Store { state: StoreState::Offline.into(), ..store(2) })?;
+    let what = || "wrong state of a new store that has announced itself as Offline".into();
+    expect_eq(what, &StoreState::Up, &get(&mut pd, 2)?.state())
+}
+
 // graded: 3C after 3C.announce, chapter-3c.md#stores
 /// A store keeps its state when it announces itself again.
 ///

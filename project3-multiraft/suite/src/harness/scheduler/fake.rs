@@ -88,9 +88,11 @@ impl Fake {
         }
         let changed = std::mem::take(&mut self.changed);
         let reporting = changed.iter().map(|id| &self.regions[id]);
-        let beats =
-            reporting.filter(|shape| self.alive.contains(&shape.leader_store())).map(Shape::beat);
-        let beats = beats.collect();
+        let reporting = reporting.filter(|shape| self.alive.contains(&shape.leader_store()));
+        if let Some(overview) = &mut pd.overview {
+            reporting.clone().for_each(|shape| overview.report(shape));
+        }
+        let beats = reporting.map(Shape::beat).collect();
         if let Some(error) = pd.beats(beats)?.into_iter().flatten().next() {
             return Err(Failure::broke(
                 "the newest report of a region was refused",

@@ -1,6 +1,7 @@
 //! For stage 3C: the scheduler's protocol, and stores that only pretend to have data.
 
 pub(crate) mod fake;
+mod overview;
 pub mod protocol;
 pub mod shape;
 pub mod world;

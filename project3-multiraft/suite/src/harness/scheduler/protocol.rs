@@ -92,6 +92,23 @@ pub enum Change {
 /// its own. The answer is a text: the result, the map's regions, and the peers on stores 1 and 2.
 pub const PUT_REGION: &str = "RegionMap::put";
 
+/// A call that is not an RPC. It calls `Proposal::steps`. Its request and its answer are frames of
+/// `sim::seam`, as are those of [`PLACES`] and [`HISTORY`].
+///
+/// The request has an encoded heartbeat, the [`Change`]s, and the stores whose learners are then
+/// promoted. The answer has the [`Step`]s, and the number of ids that were drawn.
+pub const PLAN: &str = "Proposal::steps";
+
+/// The first id that a call of [`PLAN`] draws. The next ones follow without gaps.
+pub const FIRST_PLAN_ID: u64 = 901;
+
+/// A call that is not an RPC. The answer has the ids of the stores that `StoreInfo::is_target`
+/// accepts, and of those that `StoreInfo::is_source` accepts.
+pub const PLACES: &str = "StoreInfo::is_target and is_source";
+
+/// A call that is not an RPC. The answer has the `OperatorStatus` of each operator that has ended.
+pub const HISTORY: &str = "Operators::history";
+
 /// An input to the scheduler.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Input {
@@ -144,7 +161,7 @@ pub enum Effect {
     /// Send this `RegionHeartbeatResponse` to the store of its `target_peer`.
     Order(ByteBuf),
     /// The answer to a call. For a `RegionHeartbeat` it is only a header. For a `Tso` that ends the
-    /// stream, it is the error's text.
+    /// stream, it is the error's type and text.
     Answer(Result<ByteBuf, String>),
     /// The result of [`Input::Admin`] or [`Input::RemoveStore`]: accepted, or the reason for the
     /// refusal.

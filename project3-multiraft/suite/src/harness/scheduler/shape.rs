@@ -106,6 +106,26 @@ impl Shape {
         self.peers.first().map_or(0, |peer| peer.store_id)
     }
 
+    /// Returns the peers with their roles and conditions: `s1 (leader) s2 s3 (learner, pending)`.
+    pub(crate) fn members(&self) -> String {
+        let member = |peer: &Peer| {
+            let store = peer.store_id;
+            let marks = [
+                ("leader", self.leader_store() == store),
+                ("learner", peer.role() == PeerRole::Learner),
+                ("pending", self.pending.contains(&store)),
+                ("down", self.down.contains(&store)),
+            ];
+            let marks: Vec<&str> = marks.iter().filter(|mark| mark.1).map(|mark| mark.0).collect();
+            if marks.is_empty() {
+                format!("s{store}")
+            } else {
+                format!("s{store} ({})", marks.join(", "))
+            }
+        };
+        self.peers.iter().map(member).collect::<Vec<_>>().join(" ")
+    }
+
     /// Returns the region's metadata.
     pub fn region(&self) -> metapb::Region {
         metapb::Region {

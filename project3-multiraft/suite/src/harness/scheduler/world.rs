@@ -13,12 +13,16 @@ use proto::pdpb::{
     PutStoreRequest, RegionHeartbeatRequest, RegionHeartbeatResponse, RequestHeader,
     ResponseHeader, StoreHeartbeatRequest, StoreReport, StoreStats,
 };
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_bytes::ByteBuf;
 use sim::failure::{Failure, Outcome};
 use sim::harness::Run;
 use sim::link::Link;
 use sim::rng::Rng;
+use sim::seam::{read_frame, write_frame};
 
+use super::overview::Overview;
 use super::protocol::{Change, Effect, Input, Now, PUT_REGION, Scheduler, Settings};
 pub use super::shape::{Shape, peer_id};
 use crate::harness::notation;
@@ -53,6 +57,8 @@ pub struct Pd<'w, 'a> {
     pub saves: u64,
     disk: BTreeMap<Vec<u8>, Vec<u8>>,
     unsynced: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+    /// The cluster that a failure lists, after [`Pd::list_cluster`].
+    pub(super) overview: Option<Overview>,
 }
 
 /// A request, with its RPC and its response type.
@@ -132,6 +138,7 @@ impl<'w, 'a> Pd<'w, 'a> {
             saves: 0,
             disk,
             unsynced: Vec::new(),
+            overview: None,
         };
         pd.open()?;
         Ok(pd)
@@ -148,6 +155,16 @@ impl<'w, 'a> Pd<'w, 'a> {
         let answer = self.call(asked)?;
         self.cluster = answer.header.map_or(0, |header| header.cluster_id);
         Ok(())
+    }
+
+    /// Makes a failure list all stores and regions that the scheduler learns of from now on.
+    pub(crate) fn list_cluster(&mut self) {
+        self.overview = Some(Overview::default());
+    }
+
+    /// Returns the number of writes that are not synced yet.
+    pub(crate) fn unsynced_writes(&self) -> usize {
+        self.unsynced.len()
     }
 
     /// Returns the random number generator of this run.
@@ -198,6 +215,9 @@ impl<'w, 'a> Pd<'w, 'a> {
 
     fn say(&mut self, input: Input) -> Outcome<Vec<Effect>> {
         self.run.count_input();
+        if let Some(lines) = self.overview.as_mut().and_then(|overview| overview.input(&input)) {
+            self.run.describe_state(lines);
+        }
         let mut others = Vec::new();
         for effect in self.link.exchange(input)? {
             match effect {
@@ -211,7 +231,13 @@ impl<'w, 'a> Pd<'w, 'a> {
                         self.write(all);
                     }
                 }
-                Effect::Order(order) => self.orders.push(decode(&order)?),
+                Effect::Order(order) => {
+                    let order = decode(&order)?;
+                    if let Some(overview) = &mut self.overview {
+                        overview.order(&order);
+                    }
+                    self.orders.push(order);
+                }
                 other => others.push(other),
             }
         }
@@ -300,6 +326,19 @@ impl<'w, 'a> Pd<'w, 'a> {
         Ok(String::from_utf8_lossy(&answer.and_then(Result::ok).unwrap_or_default()).into_owned())
     }
 
+    /// Makes a call whose request and answer are frames, such as `PLAN`.
+    pub(crate) fn inspect<R: DeserializeOwned>(
+        &mut self,
+        method: &str,
+        request: &impl Serialize,
+    ) -> Outcome<R> {
+        let mut frame = Vec::new();
+        write_frame(&mut frame, request).map_err(|e| nonsense(&e.to_string()))?;
+        let answer = self.calls(vec![(method, frame)])?.pop().and_then(Result::ok);
+        let answer = read_frame(&mut &answer.unwrap_or_default()[..]).ok().flatten();
+        answer.ok_or_else(|| nonsense(&format!("to a call of {method}")))
+    }
+
     /// Asks for the region with this key.
     pub fn get_region(&mut self, key: &[u8]) -> Outcome<GetRegionResponse> {
         self.find("GetRegion", key)
@@ -329,7 +368,9 @@ impl<'w, 'a> Pd<'w, 'a> {
         &mut self,
         beats: Vec<RegionHeartbeatRequest>,
     ) -> Outcome<Vec<Option<pdpb::Error>>> {
-        self.run.describe_state(Vec::new());
+        if self.overview.is_none() {
+            self.run.describe_state(Vec::new());
+        }
         let header = Some(RequestHeader { cluster_id: self.cluster, sender_id: 0 });
         let calls = beats.into_iter().map(|mut beat| {
             beat.header = header;
@@ -350,7 +391,12 @@ impl<'w, 'a> Pd<'w, 'a> {
     pub fn beat(&mut self, region: &Shape) -> Outcome {
         match self.beats(vec![region.beat()])?.pop().flatten() {
             None => {
-                self.run.describe_state(vec![format!("the last accepted report: {region}")]);
+                match &mut self.overview {
+                    Some(overview) => overview.report(region),
+                    None => {
+                        self.run.describe_state(vec![format!("the last accepted report: {region}")])
+                    }
+                }
                 Ok(())
             }
             Some(error) => Err(Failure::broke(

@@ -1,0 +1,74 @@
+//! The plainest cases of an operator: it starts, orders its current step, and ends.
+
+use proto::pdpb::OperatorStatus;
+use sim::failure::{Failure, Outcome, expect_eq};
+
+use super::operator::{MOVE, advance, eight, expect_taken, moving, started, status};
+use crate::harness::scheduler::protocol::{Change, Scheduler, Settings, Step};
+use crate::harness::scheduler::world::{Pd, World, peer_id};
+
+holes::graded_tests!(Scheduler);
+
+// graded: 3C after 3C.operator, chapter-3c.md#plans, since 0.1.16
+/// An operator with one step orders that step until the region shows it, and then succeeds.
+fn an_operator_orders_its_step_until_it_is_done(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    let order = format!("r8: transfer to {} on s2", peer_id(8, 2));
+    for (leader, wanted) in [(1, Ok(order)), (2, Err(OperatorStatus::Success))] {
+        let (_, next) = advance(&mut pd, &[Step::Transfer(2)], 0, &eight().led_from(leader), 2000)?;
+        expect_eq(|| format!("wrong result of a transfer to s2; s{leader} leads"), &wanted, &next)?;
+    }
+    Ok(())
+}
+
+// graded: 3C after 3C.operator, chapter-3c.md#plans, since 0.1.16
+/// An operator's own changes of the peers do not cancel it.
+///
+/// Hint: each of them raises `conf_ver`, also the current step's, before that step is done.
+fn an_operator_is_not_cancelled_by_its_own_changes(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    let [_, learner, voter, led, _] = moving();
+    for (at, shape) in [(1, learner.clone()), (2, voter), (3, led), (0, learner.pending_on(4))] {
+        if let (_, Err(status)) = advance(&mut pd, &MOVE, at, &shape, 2000)? {
+            return Err(Failure::broke(
+                "an operator ends although only its own steps have changed the region",
+                format!("the plan {MOVE:?} was made at conf_ver 5, and `at` is {at}"),
+                format!("{status:?} for {} at conf_ver {}", shape.members(), shape.conf_ver),
+            ));
+        }
+    }
+    Ok(())
+}
+
+// graded: 3C after 3C.operator, chapter-3c.md#plans, since 0.1.16
+/// A step that was done once is not ordered again, even if the region no longer shows it.
+///
+/// Hint: `at` remembers how far the operator has come.
+fn an_operator_never_goes_back(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    let (_, next) = advance(&mut pd, &[Step::Transfer(2), Step::Remove(3)], 1, &eight(), 2000)?;
+    expect_eq(
+        || "wrong order: the transfer to s2 was done, s1 leads again, and a removal is next".into(),
+        &Ok(format!("r8: remove {} on s3", peer_id(8, 3))),
+        &next,
+    )
+}
+
+// graded: 3C after 3C.admit, chapter-3c.md#plans, since 0.1.16
+/// An operator for a region that has none is accepted, and then runs.
+fn an_accepted_operator_runs(run: &mut World) -> Outcome {
+    let mut pd = started(run, Settings::default())?;
+    expect_taken(&mut pd, vec![Change::Transfer(2)])?;
+    if pd.take_orders().is_empty() {
+        return Err(Failure::broke(
+            "an accepted operator does not run",
+            "`Operators::add` has accepted a transfer to s2",
+            "the leader got no order",
+        ));
+    }
+    expect_eq(
+        || "wrong status from GetOperator".into(),
+        &OperatorStatus::Running,
+        &status(&mut pd)?,
+    )
+}
