@@ -65,8 +65,8 @@ fn the_plans_have_every_stage_and_add_up() {
     // Test the check itself: a missing stage, an extra hour, and a stage that does not exist.
     for (from, to, says) in [
         ("| 2AA | 3 |", "| 1 | 3 |", "stage 2AA is in no week"),
-        ("| 3B | 8 |", "| 3B | 9 |", "the plan says 9 hours"),
-        ("| 3C | 6 |", "| 3D | 6 |", "there is no stage 3D"),
+        ("| 3B | 7.5 |", "| 3B | 9 |", "the plan says 9 hours"),
+        ("| 3C | 6.5 |", "| 3D | 6.5 |", "there is no stage 3D"),
     ] {
         assert!(page.contains(from), "no {from}");
         let wrong = complaints(&page.replacen(from, to, 1), &course);

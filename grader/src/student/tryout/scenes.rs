@@ -284,7 +284,7 @@ impl Cluster {
         scene.tell("start", &what, "3C.ids, 3C.announce");
         let cluster = Cluster { pd, status, stores };
         cluster.copied(&mut scene.rig, 2)?;
-        let holes = "3C.replica_checker, 3A.propose, 3B.conf_apply, 2CB.snap_install";
+        let holes = "3C.replica_checker, 3C.plan, 3A.propose, 3B.conf_apply, 2CB.snap_install";
         scene.tell("copy", "the scheduler has put a replica of each region on each store", holes);
         Ok(cluster)
     }
