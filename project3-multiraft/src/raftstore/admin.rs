@@ -153,8 +153,8 @@ pub fn with_change(region: &Region, change: &ChangePeerRequest) -> Result<Region
 /// - Each new region has an id other than 0, and one peer id for each peer of the old region.
 ///
 /// # Errors
-/// `KeyNotInRegion` ([`region::position_not_in_region`]) for a key that is not inside the region,
-/// because the client then needs a new map. Otherwise [`Refusal::Invalid`].
+/// `KeyNotInRegion` ([`region::position_not_in_region`]) for a key that is not strictly between the
+/// region's start and end, because the client then needs a new map. Otherwise [`Refusal::Invalid`].
 pub fn check_split(region: &Region, splits: &BatchSplitRequest) -> Result<(), Refusal> {
     // BEGIN SOLUTION 3B.split_check
     let refuse = |why: String| Err(Refusal::Invalid(why));

@@ -153,8 +153,8 @@ impl<N: MembershipNode> MultiStore<N> {
     /// whose split is not applied here yet.
     ///
     /// - A peer with data always has room.
-    /// - No leader is led to send a snapshot for a range that is not free. It sends one as soon as
-    ///   a peer without data answers it.
+    /// - No leader is led to send a snapshot that overlaps such a region. It sends one as soon as a
+    ///   peer without data answers it.
     /// - No election waits for a range (`asks_for_vote`).
     /// - Only first messages name a range. It may shrink from one to the next, and the latest
     ///   counts.

@@ -82,7 +82,8 @@
 //! | write a new region's first raft state | `log_first_state` |
 //! | make these changes of the log durable | `sync_requested_log` |
 //! | remove a region's data after all of that | `remove_data_after_log`, `is_removing_data` |
-//! | start or stop a peer | `node` and `start_split_peer`, `create_uninitialized`, `close_peer` |
+//! | create a consensus node | `node`, in `open.rs` |
+//! | start or stop a peer | `start_split_peer`, `create_uninitialized`, `close_peer` |
 //! | ask whether a peer was destroyed here | `died_here`, `was_removed_before_split` |
 //! | start an election | `campaign` |
 //! | respect or end a snapshot's claim on a range | `is_claimed_by_another`, `end_claim` |
@@ -93,8 +94,8 @@
 //! | look at it | `peer`, `apply`, `me`, `size`, `region`, `is_initialised`, `is_member`, `leads` |
 //! | keep the range of a peer without data | `remember_range`, `remembered_range` |
 //! | pass a vote request on to its successor | `take_vote_request`, `repeat_vote_request` |
-//! | destroy it later | `has_pending_change`, `postpone_destroy`, `is_destroy_postponed` |
-//! | finish its snapshot | `take_installation` |
+//! | destroy it later | `peer.is_installing`, `has_pending_change`, `postpone_destroy` |
+//! | finish its snapshot | `take_installation`, `apply.reset`, `is_destroy_postponed` |
 //! | report its region now | `make_heartbeat_due` |
 //! | give it a new size after a split | `restart_growth` |
 //!

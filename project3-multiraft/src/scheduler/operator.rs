@@ -65,7 +65,7 @@ impl Operator {
     /// Returns the order for the first step that is not done yet, or the operator's end. Keeps `at`
     /// and `ordered` up to date. A step that was done once is never ordered again.
     ///
-    /// The operator ends with:
+    /// The operator ends as follows. If it is both late and cancelled, either end is right.
     ///
     /// - `Success` if all steps are done, however late.
     /// - `Timeout` if it is unfinished more than `timeout` after `started`.

@@ -12,9 +12,9 @@ use super::region::{RegionInfo, is_voter};
 /// the other leads to exactly `max_replicas` voters, no learner, and no peer on a store that is
 /// lost or leaving. This holds for the tail, too.
 ///
-/// - A leftover learner is settled first. If a voter is missing and the learner's store is not
-///   lost, the region waits until the learner is neither pending nor down, and keeps it. Otherwise
-///   it goes.
+/// - A leftover learner is settled first. If the region lists too few voters and the learner's
+///   store is not lost, the region waits until the learner is neither pending nor down, and keeps
+///   it. Otherwise it goes.
 /// - A missing voter is more urgent than a leaving store, which still has its copy.
 /// - A needed voter stays until another store takes its place, because even a lost store may come
 ///   back. A voter that is not needed costs no snapshot.

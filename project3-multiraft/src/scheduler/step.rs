@@ -55,8 +55,8 @@ impl Step {
     /// Returns true if the region shows the result of this step, so that the next step can rely on
     /// it.
     ///
-    /// A peer that is added or promoted counts only if it is this step's peer and has caught up. It
-    /// needs a vote only if the step gives it one.
+    /// A peer that is added or promoted counts only if it is this step's peer and is not pending.
+    /// It needs a vote only if the step gives it one.
     pub fn is_done(&self, region: &RegionInfo) -> bool {
         // BEGIN SOLUTION 3C.steps
         match *self {

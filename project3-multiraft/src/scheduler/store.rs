@@ -81,8 +81,9 @@ impl StoreInfo {
         }
     }
 
-    /// Returns true if a new peer may be placed on this store: the store is meant to stay, it is
-    /// known to be alive, it does not report itself as busy, and its limit allows one more peer.
+    /// Returns true if a new peer may be placed on this store: the store is meant to stay, its
+    /// `health` is alive, and its limit allows one more peer. It has not reported itself as busy,
+    /// and need not have reported at all.
     pub fn is_target(&self, now: Millis, config: &Config) -> bool {
         // BEGIN SOLUTION 3C.places
         let busy = self.stats.as_ref().is_some_and(|stats| stats.is_busy);
