@@ -17,6 +17,7 @@ use std::sync::{PoisonError, RwLock};
 
 use proto::kvrpcpb::Context;
 use proto::raft_cmdpb::RaftRequestHeader;
+use standalone::engine::CF_LOCK;
 use standalone::fields::check_context;
 use standalone::keys::RAW_PREFIX;
 use standalone::{Error, Modify, Storage};
@@ -34,13 +35,37 @@ pub trait Inbox: Send + Sync + 'static {
     fn send(&self, request: Request) -> impl Future<Output = ()> + Send;
 }
 
+/// How short of disk space a store is. Each level also refuses the writes that the levels before it
+/// refuse. Project 3's server measures the disk, and its `space.rs` lists all writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Shortage {
+    /// The store takes no new values.
+    Short,
+    /// The store takes only writes that lead to free space.
+    Floor,
+    /// The store takes only writes that remove a lock.
+    Full,
+}
+
+/// Returns the number of locks of transactions that a batch removes.
+pub fn removed_locks(batch: &[Modify]) -> usize {
+    let is_unlock =
+        |change: &&Modify| matches!(change, Modify::Delete { cf: CF_LOCK, key } if !is_raw(key));
+    batch.iter().filter(is_unlock).count()
+}
+
+fn is_raw(key: &[u8]) -> bool {
+    key.first() == Some(&RAW_PREFIX)
+}
+
 /// A replicated `Storage`.
 pub struct RaftStorage<I> {
     inbox: I,
     /// The cluster's id, or 0 if requests for any cluster are served.
     cluster: u64,
-    /// The reason why the store takes no new values, while it is short of space.
-    shortage: RwLock<Option<String>>,
+    /// The level and the text for refusals, while the store is short of space.
+    shortage: RwLock<Option<(Shortage, String)>>,
 }
 
 impl<I: Inbox> RaftStorage<I> {
@@ -57,12 +82,24 @@ impl<I: Inbox> RaftStorage<I> {
 
     /// Refuses raw puts with this text from now on, or accepts them again.
     pub fn set_shortage(&self, why: Option<String>) {
-        *self.shortage.write().unwrap_or_else(PoisonError::into_inner) = why;
+        self.set_level(why.map(|why| (Shortage::Short, why)));
+    }
+
+    /// Works like [`RaftStorage::set_shortage`], for any level.
+    pub fn set_level(&self, level: Option<(Shortage, String)>) {
+        *self.shortage.write().unwrap_or_else(PoisonError::into_inner) = level;
     }
 
     /// Returns the refusal for new values, if the store is short of space.
     pub fn shortage(&self) -> Option<Error> {
-        self.shortage.read().unwrap_or_else(PoisonError::into_inner).clone().map(Error::Refused)
+        self.refusal_at(Shortage::Short)
+    }
+
+    /// Returns the refusal, if the store is at this level or a later one.
+    pub fn refusal_at(&self, level: Shortage) -> Option<Error> {
+        let shortage = self.shortage.read().unwrap_or_else(PoisonError::into_inner);
+        let (_, why) = shortage.as_ref().filter(|(now, _)| *now >= level)?;
+        Some(Error::Refused(why.clone()))
     }
 }
 
@@ -88,8 +125,13 @@ impl<I: Inbox> Storage for RaftStorage<I> {
 
     async fn write(&self, context: &Context, batch: Vec<Modify>) -> Result<(), Error> {
         check_context(context, self.cluster)?;
-        let is_raw_put = |change: &Modify| matches!(change, Modify::Put { key, .. } if key.first() == Some(&RAW_PREFIX));
-        if let Some(refusal) = self.shortage().filter(|_| batch.iter().any(is_raw_put)) {
+        let is_raw_put = |change: &Modify| matches!(change, Modify::Put { key, .. } if is_raw(key));
+        let refusal = if batch.iter().any(is_raw_put) {
+            self.shortage()
+        } else {
+            self.refusal_at(Shortage::Full).filter(|_| removed_locks(&batch) == 0)
+        };
+        if let Some(refusal) = refusal {
             // Only the leader may refuse. Any other peer sends the client on.
             return self.reader(context).await.and(Err(refusal));
         }

@@ -20,8 +20,8 @@ use crate::{Error, Result};
 const CHECK: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// The disk space that a copy must leave free, in bytes. A full disk would stop the store. It is
-/// far below the reserve for puts, so that a store that refuses them can still shrink its files.
+/// The disk space that a copy must leave free, in bytes, or half of the free space if that is less.
+/// A full disk would stop the store, but a store that refuses puts must still shrink its files.
 const RESERVE_BYTES: u64 = 32 << 20;
 
 /// The running thread. Dropping this waits for its end, so that the files can be opened again.
@@ -121,25 +121,55 @@ fn remove_expired(
 /// Shrinks a file if it is mostly unused.
 fn shrink(engine: &Engine, check: &mut WasteCheck, stop: &Receiver<()>) {
     let Some(file) = engine.path() else { return };
-    let reserve = fs4::total_space(file).map_or(RESERVE_BYTES, |all| RESERVE_BYTES.min(all / 32));
-    let mut full = false;
-    let pause = || {
-        full = engine.is_shrinking() && free_bytes(file).is_some_and(|free| free < reserve);
-        !full && sleep(stop, PAUSE)
-    };
-    let wasteful = check.should_shrink(engine);
-    let error = match wasteful.and_then(|yes| if yes { engine.shrink(pause) } else { Ok(()) }) {
+    let error = match check.should_shrink(engine) {
+        Ok(false) => return,
+        Ok(true) => match shrink_if_it_fits(engine, || free_bytes(file), stop) {
+            Ok(true) => return,
+            Ok(false) => "the disk has no room for a copy".into(),
+            Err(error) => error.to_string(),
+        },
         Err(error) => error.to_string(),
-        Ok(()) if full => "the disk has no room for a copy".into(),
-        Ok(()) => return,
     };
     tracing::warn!(file = %file.display(), error, "could not shrink a file: will try again later");
     check.postpone();
 }
 
+/// Shrinks a file. Returns false if the disk has no room for the copy.
+fn shrink_if_it_fits(
+    engine: &Engine,
+    free_bytes: impl Fn() -> Option<u64>,
+    stop: &Receiver<()>,
+) -> standalone::Result<bool> {
+    let free = free_bytes().unwrap_or(u64::MAX);
+    let reserve = RESERVE_BYTES.min(free / 2);
+    if engine.used_bytes()? > free - reserve {
+        return Ok(false);
+    }
+    // The copy's size is only an estimate, and others write to the disk, too.
+    let mut fits = true;
+    engine.shrink(|| {
+        fits = !engine.is_shrinking() || free_bytes().is_none_or(|free| free >= reserve);
+        fits && sleep(stop, PAUSE)
+    })?;
+    Ok(fits)
+}
+
 /// Returns the free space on a file's disk, if the system reports it.
 fn free_bytes(file: &Path) -> Option<u64> {
     fs4::available_space(file).ok()
+}
+
+#[test]
+fn a_copy_that_cannot_fit_is_not_begun() {
+    use standalone::engine::{CF_DEFAULT, Durability, Options, WriteBatch};
+    let dir = tempfile::tempdir().unwrap();
+    let kv = Engine::open(dir.path(), "kv.redb", &Options::default()).unwrap();
+    let mut batch = WriteBatch::new();
+    (0..16).for_each(|n| batch.put(CF_DEFAULT, [n], vec![7; 65_000]));
+    kv.write(&batch, Durability::Immediate).unwrap();
+    let (_alive, stop) = channel();
+    let fits = |mib: u64| shrink_if_it_fits(&kv, || Some(mib << 20), &stop).unwrap();
+    assert_eq!([fits(1), fits(4)], [false, true]);
 }
 
 #[test]

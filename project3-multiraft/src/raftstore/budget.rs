@@ -29,6 +29,10 @@ const IDLE_TICKS: u64 = 100;
 /// The size at which the log of an idle region is truncated, in bytes.
 const IDLE_LOG_BYTES: u64 = 4 << 10;
 
+/// The size of all logs at which a store that is short of space truncates them, in bytes.
+#[cfg(feature = "server")]
+const SHORT_LOG_BYTES: u64 = 1 << 20;
+
 /// The limits for all regions of a store together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Budget {
@@ -50,7 +54,20 @@ impl<N: MembershipNode> MultiStore<N> {
         self.tick_patrol();
         self.trim_caches(budget.cache_bytes);
         if self.ticks.is_multiple_of(LOG_TICKS) {
-            self.trim_logs(budget.log_bytes);
+            self.trim_logs(budget.log_bytes / 2, budget.log_bytes);
+        }
+    }
+
+    /// Keeps the files from growing. Call this after each tick while the disk is short of space.
+    /// Above `log_budget` bytes, the logs are truncated even if a member lacks entries.
+    #[cfg(feature = "server")]
+    pub(super) fn save_space(&mut self, log_budget: u64) {
+        // Even a delete copies its pages, and the old ones are free only after a sync.
+        if !self.writes.unsynced.is_empty() {
+            self.writes.unsynced.add(self.config.flush_bytes, self.now);
+        }
+        if self.ticks.is_multiple_of(LOG_TICKS) {
+            self.trim_logs(SHORT_LOG_BYTES, log_budget);
         }
     }
 
@@ -64,7 +81,9 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
-    fn trim_logs(&mut self, budget: u64) {
+    /// Truncates logs up to the slowest member if they take over `plenty` bytes, and completely if
+    /// they take over `budget`.
+    fn trim_logs(&mut self, plenty: u64, budget: u64) {
         let total: u64 = self.replicas.values().map(|replica| replica.peer.log_bytes()).sum();
         let average = total / self.replicas.len().max(1) as u64;
         let mut long = Vec::new();
@@ -77,7 +96,7 @@ impl<N: MembershipNode> MultiStore<N> {
             if idle {
                 replica.peer.node_mut().storage_mut().trim_cache(0);
             }
-            let large = total > budget / 2 && bytes >= average;
+            let large = total > plenty && bytes >= average;
             if replica.leads() && bytes >= IDLE_LOG_BYTES && (large || idle) {
                 // The receiver of a snapshot needs the entries after it. Without them, it would need
                 // one snapshot after another.

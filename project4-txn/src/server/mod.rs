@@ -13,6 +13,7 @@
 //! - `last_timestamp`: the largest timestamp that the scheduler gave to this store. It protects
 //!   against a scheduler that was restored from an older copy.
 //! - `regions`: calls about regions, such as a split.
+//! - `shortage`: the writes that a store refuses while it is short of disk space.
 //! - `portions`: scans and batch gets with large answers.
 //! - `measured`: the duration of client calls.
 //! - [`Watch`]: the state of a running store, for the dashboard and for debugging.
@@ -39,6 +40,7 @@ mod portions;
 mod regions;
 mod remote_regions;
 mod service;
+mod shortage;
 mod solo;
 mod stages;
 mod timer;

@@ -14,7 +14,7 @@ use proto::raft_cmdpb::{
 };
 use raftkv::callback::callback;
 use raftkv::cmd;
-use raftkv::storage::Inbox as _;
+use raftkv::storage::{Inbox as _, Shortage};
 use raftkv::store::Request;
 use standalone::Error;
 use standalone::fields::check_context;
@@ -52,6 +52,9 @@ impl Regions {
             let error = raftkv::region::not_leader(named.region_id, None);
             return refused(error);
         };
+        if let Some(error) = self.storage.refusal_at(Shortage::Floor) {
+            return refused(error);
+        }
         let encoded = |key: &[u8]| if request.is_raw_kv { key.to_vec() } else { keys::encode(key) };
         #[expect(deprecated, reason = "older clients name their only key this way")]
         let single = Some(&request.split_key).filter(|key| !key.is_empty());

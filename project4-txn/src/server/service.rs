@@ -24,7 +24,7 @@ use proto::kvrpcpb::{
     CleanupResponse, CommitRequest, CommitResponse, DeleteRangeRequest, DeleteRangeResponse,
     FlushRequest, FlushResponse, GcRequest, GcResponse, GetLockWaitInfoRequest,
     GetLockWaitInfoResponse, GetRequest, GetResponse, MvccGetByKeyRequest, MvccGetByKeyResponse,
-    Op, PessimisticLockRequest, PessimisticLockResponse, PessimisticRollbackRequest,
+    PessimisticLockRequest, PessimisticLockResponse, PessimisticRollbackRequest,
     PessimisticRollbackResponse, PrewriteRequest, PrewriteResponse, RawBatchDeleteRequest,
     RawBatchDeleteResponse, RawBatchGetRequest, RawBatchGetResponse, RawBatchPutRequest,
     RawBatchPutResponse, RawBatchScanRequest, RawBatchScanResponse, RawCasRequest, RawCasResponse,
@@ -50,6 +50,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::measured::time_command;
 use super::portions;
 use super::regions::Regions;
+use super::shortage::Refusal;
 use super::stages::Part;
 use super::tracked::{SkipRollbacks, Tracker};
 use crate::api::{self, TxnApi, respond};
@@ -103,20 +104,23 @@ impl<S: Storage> TxnService<S> {
         TxnService { times: Some(times), ..self }
     }
 
-    /// Returns handlers that see no rollbacks except those of the transaction `own`. Do not commit
-    /// locks with them: such a commit must see the rollback that it overlaps.
-    fn skipping_rollbacks(&self, own: Option<u64>) -> TxnApi<SkipRollbacks<S>> {
+    /// Returns handlers for reads, which see no rollbacks.
+    fn reading(&self) -> TxnApi<SkipRollbacks<S>> {
         let tracker = self.tracker.clone();
-        self.txn.over(|storage| Arc::new(SkipRollbacks { storage, tracker, own, refusal: None }))
+        self.txn
+            .over(|storage| Arc::new(SkipRollbacks { storage, tracker, own: None, refusal: None }))
     }
 
-    /// Returns the handlers for a prewrite. A store that is short of space refuses its write, and
-    /// not the call: a repeated prewrite must learn that its first attempt has succeeded.
-    fn prewriting(&self, request: &PrewriteRequest) -> TxnApi<SkipRollbacks<S>> {
-        let (tracker, own) = (self.tracker.clone(), Some(request.start_version));
-        let refusal = self.regions.as_ref().and_then(|regions| regions.storage.shortage());
-        let has_put = || request.mutations.iter().any(|m| matches!(m.op(), Op::Put | Op::Insert));
-        let refusal = refusal.filter(|_| has_put());
+    /// Returns handlers that see no rollbacks except those of the transaction `own`, and refuse the
+    /// writes that the disk has no room for. Do not commit locks with them: such a commit must see
+    /// the rollback that it overlaps.
+    fn writing(
+        &self,
+        own: u64,
+        refusal: impl FnOnce(&Regions) -> Option<Refusal>,
+    ) -> TxnApi<SkipRollbacks<S>> {
+        let (tracker, own) = (self.tracker.clone(), Some(own));
+        let refusal = self.regions.as_deref().and_then(refusal);
         self.txn.over(|storage| Arc::new(SkipRollbacks { storage, tracker, own, refusal }))
     }
 
@@ -242,17 +246,16 @@ impl<S: Storage> Tikv for TxnService<S> {
     }
 
     async fn kv_get(&self, request: Request<GetRequest>) -> Answer<GetResponse> {
-        self.answer(Part::Transactions, self.skipping_rollbacks(None).kv_get(request.into_inner()))
-            .await
+        self.answer(Part::Transactions, self.reading().kv_get(request.into_inner())).await
     }
 
     async fn kv_batch_get(&self, request: Request<BatchGetRequest>) -> Answer<BatchGetResponse> {
-        let (txn, call) = (self.skipping_rollbacks(None), Call::of(&request));
+        let (txn, call) = (self.reading(), Call::of(&request));
         self.answer(Part::Transactions, portions::batch_get(txn, request.into_inner(), call)).await
     }
 
     async fn kv_scan(&self, request: Request<ScanRequest>) -> Answer<ScanResponse> {
-        let (txn, call) = (self.skipping_rollbacks(None), Call::of(&request));
+        let (txn, call) = (self.reading(), Call::of(&request));
         let scan = portions::scan(txn, request.into_inner(), call.clone());
         self.answer(Part::Recovery, call.scan(scan)).await
     }
@@ -273,7 +276,8 @@ impl<S: Storage> Tikv for TxnService<S> {
     }
 
     async fn kv_prewrite(&self, request: Request<PrewriteRequest>) -> Answer<PrewriteResponse> {
-        let txn = self.prewriting(request.get_ref());
+        let asked = request.get_ref();
+        let txn = self.writing(asked.start_version, |on| Refusal::of_prewrite(on, asked));
         self.write(Part::Transactions, request, |r| async move { txn.kv_prewrite(r).await }).await
     }
 
@@ -286,7 +290,7 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<BatchRollbackRequest>,
     ) -> Answer<BatchRollbackResponse> {
-        let txn = self.skipping_rollbacks(Some(request.get_ref().start_version));
+        let txn = self.writing(request.get_ref().start_version, Refusal::of_rollback);
         self.write(Part::Recovery, request, |r| async move { txn.kv_batch_rollback(r).await }).await
     }
 
@@ -294,7 +298,7 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<PessimisticLockRequest>,
     ) -> Answer<PessimisticLockResponse> {
-        let txn = self.skipping_rollbacks(Some(request.get_ref().start_version));
+        let txn = self.writing(request.get_ref().start_version, Refusal::of_locks);
         self.write(Part::Transactions, request, |r| async move { txn.kv_pessimistic_lock(r).await })
             .await
     }

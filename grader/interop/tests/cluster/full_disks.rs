@@ -1,4 +1,5 @@
-//! Tests stores that are short of space. Their reserve is larger than any disk.
+//! Tests stores that are short of space, because their reserve is larger than the free space. The
+//! disks of `small_disks` really run out.
 
 use std::fs;
 
@@ -46,8 +47,13 @@ async fn a_short_store_refuses_only_new_values() {
         assert_eq!(answer, proto::kvrpcpb::PrewriteResponse::default());
     }
 
+    let free = until("the free space", async || {
+        cluster.measured(0)?.get("tikv_store_size_bytes{type=\"available\"}").copied()
+    });
+    // The store must be below its reserve, but above the floor at half of it.
+    let mib = 1.4 * free.await / f64::from(1 << 20);
     cluster.kill(0);
-    fs::write(&config, format!("reserve-mib = {HUGE}")).unwrap();
+    fs::write(&config, format!("reserve-mib = {mib:.0}")).unwrap();
     cluster.revive(0);
     says(&cluster, "put raw new", "is almost full").await;
     says(&cluster, "health", "left on its disk").await;

@@ -14,6 +14,7 @@ pub(crate) mod released;
 pub(crate) mod safe_points;
 pub(crate) mod schedulers;
 pub(crate) mod sickness;
+pub(crate) mod small_disks;
 pub(crate) mod solo_pd;
 pub(crate) mod taken_ids;
 pub(crate) mod tasks;

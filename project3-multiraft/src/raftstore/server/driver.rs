@@ -17,6 +17,7 @@ use standalone::server::Stop;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::commits::Commits;
+use super::intake::Intake;
 use super::links::Links;
 use super::neighbours::Stores;
 use super::pd_client::Reports;
@@ -75,6 +76,7 @@ pub(super) struct Driver {
     pub(super) metrics: Metrics,
     pub(super) commits: Commits,
     pub(super) space: Space,
+    pub(super) intake: Intake,
     pub(super) counts: watch::Sender<Counts>,
     pub(super) links: Links,
     pub(super) ticks: u64,
@@ -142,7 +144,11 @@ impl Driver {
             self.store.snapshot_progress(to);
         }
         self.store.tick(now)?;
-        self.space.check();
+        self.space.check(self.store.peers().map(|(_, peer)| peer.log_bytes()).sum());
+        if self.space.level.is_some() {
+            self.store.save_space(self.space.log_budget());
+        }
+        self.intake.tick();
         self.ticks += 1;
         let duties = self.stopping.is_stopped().then(|| self.store.hand_over_all());
         if duties.is_some() || self.ticks.is_multiple_of(TOLD_TICKS) {
@@ -158,8 +164,9 @@ impl Driver {
         let snapshots = self.metrics.snapshots.with_label_values(&["sending"]);
         snapshots.set(i64::try_from(sending).unwrap_or(i64::MAX));
         let mut counts = Counts { waiting, sending, is_stuck, duties, ..Counts::default() };
-        (counts.is_short_of_space, counts.reserve) = (self.space.is_short, self.space.reserve);
-        self.metrics.short.set(self.space.is_short.into());
+        counts.is_short_of_space = self.space.level.is_some();
+        counts.reserve = self.space.reserve;
+        self.metrics.short.set(counts.is_short_of_space.into());
         self.metrics.size.with_label_values(&["available"]).set(self.space.available.cast_signed());
         counts.unsplittable = self.store.unsplittable();
         for (region, peer) in self.store.peers() {
@@ -246,8 +253,16 @@ impl Driven for Driver {
     fn input(&mut self, input: Input<Order>, now: Micros) -> Result<()> {
         match input {
             Input::Tick => self.tick(now)?,
-            Input::Message(message) => self.store.message(*message)?,
-            Input::Part(message, part, _room) => self.store.snapshot_part(*message, &part)?,
+            Input::Message(message) => {
+                if self.intake.admits(&message, &self.space) {
+                    self.store.message(*message)?;
+                }
+            }
+            Input::Part(message, part, _room) => {
+                if self.intake.admits_part(&message, &self.space) {
+                    self.store.snapshot_part(*message, &part)?;
+                }
+            }
             Input::Unreachable(store) => self.store.unreachable(store),
             Input::SnapshotSent { region, to, arrived } => {
                 self.store.snapshot_sent(region, to, arrived);

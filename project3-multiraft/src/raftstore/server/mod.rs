@@ -24,6 +24,7 @@
 //! - `leave`: hands the leaderships over before the server stops.
 //! - `status`: pages for people and for Prometheus. The caller that starts a store may add more
 //!   pages ([`Served`]).
+//! - `space`, `intake`: the writes that a store gives up when its disk fills.
 //! - `links`: the links that the playground has cut.
 //!
 //! # Queues
@@ -43,6 +44,7 @@ mod commits;
 mod config;
 mod driver;
 mod identity;
+mod intake;
 mod leader;
 mod leave;
 mod links;

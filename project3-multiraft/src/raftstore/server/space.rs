@@ -1,24 +1,57 @@
-//! Keeps a reserve of disk space, so that a full store can still delete data.
+//! Decides how short of disk space a store is, so that no write can use up the disk.
 //!
 //! A store that runs out of space must exit, and even a delete needs space: an entry in the log, and
-//! copies of the pages that it changes. So below the reserve, the store is *short*. As a leader it
-//! refuses new values, and the scheduler gives it no new peers. All other work goes on.
+//! copies of the pages that it changes. So the store gives up its work in three steps. It is
+//! *short* below its reserve, at the *floor* below half of it, and *full* below a last margin.
+//!
+//! | write | short | floor | full | decided in |
+//! |---|---|---|---|---|
+//! | raw put or swap; prewrite with a put | no | no | no | `RaftStorage`; project 4's `shortage.rs` |
+//! | rollback that finds no lock | no | no | no | `shortage.rs` |
+//! | rollback that finds locks on only some keys | yes | no | no | `shortage.rs` |
+//! | prewrite of deletes, pessimistic lock | yes | no | no | `shortage.rs` |
+//! | split that a client asks for | yes | no | no | project 4's `regions.rs` |
+//! | raw delete, delete of a range, garbage collection | yes | yes | no | `RaftStorage` |
+//! | heartbeat or push of a lock; a reader's rollback of a missing lock | yes | yes | no | `RaftStorage` |
+//! | commit, rollback or resolution of existing locks | yes | yes | yes | `RaftStorage` |
+//! | a leader's entry, on a follower | yes | yes | only as the rows around it | `intake` |
+//! | vote, truncation, split by size, change of members, expiry | yes | yes | yes | |
+//! | snapshot | if it fits | if it fits | no | `intake` |
+//! | the copy that shrinks a file | if it fits | if it fits | if it fits | project 2's `shrinker.rs` |
+//!
+//! A leader refuses a write before it proposes it, so a refusal changes nothing and takes no space.
+//! A commit is never refused, because its transaction may be decided already. Such writes are
+//! bounded by the existing locks, and the floor allows no new ones.
+//!
+//! The writes that go on must not grow the files either. So a short store syncs its data in every
+//! tick, and truncates its logs early. At the floor, it no longer keeps a long log for a slow member.
 //!
 //! Deleting data frees pages inside `kv.redb`, but rarely makes the file shorter. Half of those pages
 //! count as space, because commits need some for their copies. They never stand for the last quarter
-//! of the reserve, because the log cannot use them.
+//! of the reserve or for the margin, because the log cannot use them.
+//!
+//! Left out: the margin is an estimate. If accepted writes need more, the store still exits.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use raftkv::RaftStorage;
+use raftkv::storage::Shortage;
 use standalone::engine::Engine;
 
 use super::driver::Inputs;
 
 /// The default reserve. A small disk keeps a quarter of its size instead.
 const RESERVE_BYTES: u64 = 256 << 20;
+
+/// The largest margin. A small disk keeps a sixteenth of its size instead.
+const MARGIN_BYTES: u64 = 16 << 20;
+
+/// The time for which a file's copy still counts as free after it has replaced the file. The old
+/// file takes space until its last reader is gone.
+const LINGER: Duration = Duration::from_secs(2);
 
 /// The shortest pause between two counts of the free pages.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -34,11 +67,15 @@ pub(super) struct Space {
     counted: (u64, Instant),
     /// A count reads the whole file, so it has a thread.
     counting: Option<JoinHandle<(u64, Instant)>>,
+    /// The free space without the copy of a shrink, and the time until which it counts.
+    without_copy: (u64, Instant),
     /// The bytes that the file system has left.
     pub(super) available: u64,
     /// The reserve for the disk's current size, in bytes.
     pub(super) reserve: u64,
-    pub(super) is_short: bool,
+    /// The space that accepted writes may still need, in bytes.
+    margin: u64,
+    pub(super) level: Option<Shortage>,
 }
 
 impl Space {
@@ -56,23 +93,82 @@ impl Space {
             wanted,
             counted,
             counting: None,
+            without_copy: (0, Instant::now()),
             available: 0,
             reserve: 0,
-            is_short: false,
+            margin: 0,
+            level: None,
         };
-        space.check();
+        space.check(0);
         space
     }
 
+    /// Returns the bytes that the disk has left above the margin.
+    pub(super) fn room(&self) -> u64 {
+        self.available.saturating_sub(self.margin)
+    }
+
+    /// Returns the size of the free pages that count as space, in bytes.
+    pub(super) fn reusable(&self) -> u64 {
+        self.counted.0 / 2
+    }
+
+    /// Returns the size above which a short store's logs are truncated completely. That costs a
+    /// slow member a snapshot, so it begins only at the floor.
+    pub(super) fn log_budget(&self) -> u64 {
+        if self.level >= Some(Shortage::Floor) { self.reserve / 8 } else { u64::MAX }
+    }
+
     /// Measures the space, and tells the storage about a change. It does not wait for the disk.
-    pub(super) fn check(&mut self) {
-        let Some(Ok(disk)) = self.kv.path().map(fs4::statvfs) else { return };
-        let reserve = self.wanted.unwrap_or(RESERVE_BYTES.min(disk.total_space() / 4));
-        (self.available, self.reserve) = (disk.available_space(), reserve);
+    /// `log_bytes` is the size of the entries in all logs.
+    pub(super) fn check(&mut self, log_bytes: u64) {
+        let Some(path) = self.kv.path() else { return };
+        let Ok(disk) = fs4::statvfs(path) else { return };
+        self.available = disk.available_space();
+        self.reserve = self.wanted.unwrap_or(RESERVE_BYTES.min(disk.total_space() / 4));
+        // Entries may still have to go from the journal into the log's table, and into the data.
+        let need = (1 << 20) + 2 * log_bytes + path.metadata().map_or(0, |file| file.len() / 8);
+        self.margin = need.min(MARGIN_BYTES).min(disk.total_space() / 16);
+        // A shrink returns its space soon, and ends early if the disk gets full.
+        let copy_size = |name: &str| size_on_disk(&path.with_file_name(name));
+        if let Some(copy) = copy_size("kv.copy").or_else(|| copy_size("raft.copy")) {
+            self.without_copy = (self.available + copy, Instant::now() + LINGER);
+        } else if self.without_copy.1 <= Instant::now() {
+            self.without_copy.0 = 0;
+        }
+        let free = self.available.max(self.without_copy.0);
+        self.count_pages(free);
+        let limits = [
+            (Shortage::Full, self.available < self.margin),
+            (Shortage::Floor, free + self.reusable() < self.reserve / 2),
+            (Shortage::Short, free + self.reusable() < self.reserve),
+        ];
+        let level = limits.into_iter().find_map(|(level, is_below)| is_below.then_some(level));
+        if level != std::mem::replace(&mut self.level, level) {
+            let why = level.map(|level| self.refusal(level));
+            tracing::warn!("{}", why.as_deref().unwrap_or("the disk has enough space again"));
+            self.storage.set_level(level.zip(why));
+        }
+    }
+
+    fn refusal(&self, level: Shortage) -> String {
+        let (store, mib) = (self.store, self.reserve >> 20);
+        let what = match level {
+            Shortage::Short => "no new values",
+            Shortage::Floor => "no new values or transactions",
+            _ => "no writes",
+        };
+        format!(
+            "the disk of store {store} is almost full, so it takes {what}: delete data, or free its reserve of {mib} MiB"
+        )
+    }
+
+    /// Keeps the count of the free pages current, while it can decide the level.
+    fn count_pages(&mut self, free: u64) {
         if let Some(thread) = self.counting.take_if(|thread| thread.is_finished()) {
             self.counted = thread.join().unwrap_or((0, Instant::now() + PAUSE));
         }
-        if !(reserve / 4..reserve).contains(&self.available) {
+        if !(self.reserve / 4..self.reserve).contains(&free) {
             self.counted.0 = 0;
         } else if self.counting.is_none() && self.counted.1 <= Instant::now() {
             let (kv, began) = (self.kv.clone(), Instant::now());
@@ -80,15 +176,6 @@ impl Space {
                 (free_pages(&kv).unwrap_or(0), Instant::now() + PAUSE + 10 * began.elapsed())
             };
             self.counting = thread::Builder::new().name("free pages".into()).spawn(count).ok();
-        }
-        let is_short = self.available + self.counted.0 / 2 < reserve;
-        if is_short != std::mem::replace(&mut self.is_short, is_short) {
-            let (store, mib) = (self.store, reserve >> 20);
-            let why = format!(
-                "the disk of store {store} is almost full, so it takes no new values: delete data, or free its reserve of {mib} MiB"
-            );
-            tracing::warn!("{}", if is_short { &why } else { "the disk has enough space again" });
-            self.storage.set_shortage(is_short.then_some(why));
         }
     }
 }
@@ -100,10 +187,14 @@ impl Drop for Space {
     }
 }
 
-/// Returns the bytes that the file has on the disk but does not use. Its length includes holes.
+/// Returns the bytes that a file has on the disk. Its length includes holes.
+fn size_on_disk(file: &Path) -> Option<u64> {
+    fs4::FileExt::allocated_size(&std::fs::File::open(file).ok()?).ok()
+}
+
+/// Returns the bytes that the file has on the disk but does not use.
 fn free_pages(kv: &Engine) -> Option<u64> {
-    let on_disk = fs4::FileExt::allocated_size(&std::fs::File::open(kv.path()?).ok()?).ok()?;
-    Some(on_disk.saturating_sub(kv.used_bytes().ok()?))
+    Some(size_on_disk(kv.path()?)?.saturating_sub(kv.used_bytes().ok()?))
 }
 
 #[test]

@@ -23,6 +23,7 @@ use super::commits::Commits;
 use super::config::{Options, Settings};
 use super::driver::{Counts, Driver, Inputs, Order};
 use super::identity::{self, identify};
+use super::intake::Intake;
 use super::neighbours::Stores;
 use super::pd::{Pd, Retries};
 use super::pd_client::{Reports, live};
@@ -177,8 +178,10 @@ impl StoreServer {
         let reserve = options.reserve_mib.map(|mib| mib.saturating_mul(1 << 20));
         let space = Space::new(id, kv.clone(), storage.clone(), reserve);
         let (done, dones) = mpsc::unbounded_channel();
-        let (counts, counted) =
-            watch::channel(Counts { is_short_of_space: space.is_short, ..Counts::default() });
+        let (counts, counted) = watch::channel(Counts {
+            is_short_of_space: space.level.is_some(),
+            ..Counts::default()
+        });
         let maintain = stamps::maintain(
             neighbours.clone(),
             settings.data.clone(),
@@ -191,6 +194,7 @@ impl StoreServer {
         let driver = Driver {
             store,
             space,
+            intake: Intake::default(),
             executor: Driver::executor(kv, log, transport, done, &metrics, pd.is_raw_only())?,
             reports: Reports::new(pd.clone(), inputs.clone()),
             metrics: metrics.clone(),

@@ -11,6 +11,7 @@ use standalone::{Modify, Result, Storage, StorageReader};
 
 use super::runs::Opened;
 use super::{Leadership, Tracker, is_rollback, region_of, split_version};
+use crate::server::shortage::Refusal;
 
 /// The number of rollbacks that a cursor steps over before it adds or extends a run.
 pub(super) const LONG_RUN: usize = 32;
@@ -22,17 +23,17 @@ pub(in crate::server) struct SkipRollbacks<S> {
     pub(in crate::server) tracker: Option<Tracker>,
     /// The `start_ts` of the transaction whose rollbacks stay visible.
     pub(in crate::server) own: Option<u64>,
-    /// The answer to any write that changes something.
-    pub(in crate::server) refusal: Option<standalone::Error>,
+    /// The writes that the disk has no room for.
+    pub(in crate::server) refusal: Option<Refusal>,
 }
 
 impl<S: Storage> Storage for SkipRollbacks<S> {
     type Reader = SkipReader<S::Reader>;
 
     async fn write(&self, context: &Context, batch: Vec<Modify>) -> Result<()> {
-        match &self.refusal {
-            Some(refusal) if !batch.is_empty() => Err(refusal.clone()),
-            _ => self.storage.write(context, batch).await,
+        match self.refusal.as_ref().and_then(|refusal| refusal.error_for(&batch)) {
+            Some(error) => Err(error),
+            None => self.storage.write(context, batch).await,
         }
     }
 

@@ -1,0 +1,123 @@
+//! Tests real stores on disks that really run out.
+
+mod disks;
+
+use interop::wait::until;
+use proto::kvrpcpb::{Mutation, PessimisticLockRequest};
+
+use disks::{MIB, RESERVE, SmallDisks, call, keys, prewrite, written};
+
+#[tokio::test]
+async fn refused_transactions_take_no_space() {
+    let Some(disks) = SmallDisks::start(1, &[]).await else { return };
+    disks.leave(0, RESERVE - 1);
+    disks.logs(0, "takes no new values").await;
+    for _ in 0..10 {
+        disks.txn(&keys(0..200, 4000), Some(b"v")).await.unwrap_err();
+    }
+    assert!(disks.free(0) > (RESERVE - 4) * MIB, "{} bytes are left", disks.free(0));
+}
+
+#[tokio::test]
+async fn deletes_end_at_the_floor_and_locks_can_still_be_resolved() {
+    let Some(mut disks) = SmallDisks::start(1, &[]).await else { return };
+    let (few, start) = (keys(0..6, 0), disks.now().await);
+    disks.prewrite(prewrite(&few[..1], Some(b"old"), start)).await.unwrap();
+    disks.commit(&few[..1], start).await;
+    // The transaction `orphan` has locked the first key, but never its primary.
+    let [orphan, committed, undone] = [disks.now().await, disks.now().await, disks.now().await];
+    let mut secondary = prewrite(&few[..1], Some(b"new"), orphan);
+    secondary.primary_lock = few[1].clone().into();
+    disks.prewrite(secondary).await.unwrap();
+    disks.prewrite(prewrite(&few[2..3], Some(b"v"), committed)).await.unwrap();
+    disks.prewrite(prewrite(&few[3..4], Some(b"v"), undone)).await.unwrap();
+
+    disks.leave(0, RESERVE - 16);
+    let mut deleted = 0;
+    while disks.txn(&keys(deleted..deleted + 50, 4000), None).await.is_ok() {
+        deleted += 50;
+        assert!(disks.free(0) > RESERVE / 4 * MIB, "deletes are using up the disk");
+    }
+    assert!(deleted > 0, "a short store must take deletes");
+    disks.leave(0, RESERVE / 4 - 2);
+    disks.logs(0, "no new values or transactions").await;
+    let lock = PessimisticLockRequest {
+        mutations: vec![Mutation { key: few[5].clone().into(), ..Default::default() }],
+        primary_lock: few[5].clone().into(),
+        start_version: undone,
+        for_update_ts: undone,
+        ..Default::default()
+    };
+    written(call!(disks, kv_pessimistic_lock, lock).errors.pop()).unwrap_err();
+    disks.roll_back(&few[3..5], undone).await.unwrap_err();
+    disks.roll_back(&few[3..4], undone).await.unwrap();
+    disks.commit(&few[2..3], committed).await;
+    assert_eq!(disks.ctl("txn get k000000").trim(), "old");
+    assert!(disks.ctl("gc --life-time 0").contains("regions collected"));
+    disks.assert_running();
+}
+
+#[tokio::test]
+async fn the_log_does_not_use_up_the_disk() {
+    let Some(mut disks) = SmallDisks::start(1, &[]).await else { return };
+    disks.leave(0, RESERVE - 16);
+    let absent = keys(0..32, 8000);
+    for _ in 0..240 {
+        until("a delete", async || disks.raw(&absent, None).await.ok()).await;
+    }
+    disks.assert_running();
+}
+
+#[tokio::test]
+async fn a_full_store_takes_only_the_ends_of_transactions() {
+    let Some(mut disks) = SmallDisks::start(3, &[]).await else { return };
+    let (few, start) = (keys(0..2, 0), disks.now().await);
+    disks.prewrite(prewrite(&few, Some(b"v"), start)).await.unwrap();
+    for store in 0..3 {
+        disks.leave(store, 1);
+        disks.logs(store, "takes no writes").await;
+    }
+    disks.raw(&few, None).await.unwrap_err();
+    disks.commit(&few[..1], start).await;
+    assert_eq!(disks.ctl("txn get k000001").trim(), "v");
+    disks.assert_running();
+}
+
+#[tokio::test]
+async fn a_full_follower_falls_behind_and_catches_up_later() {
+    let Some(mut disks) = SmallDisks::start(3, &["--log-mib", "16"]).await else { return };
+    let value = vec![7; 60_000];
+    disks.leave(2, 30);
+    for batch in keys(0..640, 0).chunks(16) {
+        while disks.raw(batch, Some(&value)).await.is_err() {
+            // The short store leads. The others elect a leader while it is down.
+            disks.cluster.kill(2);
+            disks.raw(batch, Some(&value)).await.unwrap();
+            disks.cluster.revive(2);
+        }
+    }
+    disks.restart(2);
+    disks.logs(2, "no room for a snapshot").await;
+    disks.assert_running();
+
+    disks.clear(2);
+    disks.cluster.kill(0);
+    until("a put", async || disks.raw(&keys(640..641, 0), Some(b"v")).await.ok()).await;
+    assert!(disks.raw_get(&keys(639..640, 0)[0]).await == Some(value));
+}
+
+#[tokio::test]
+async fn a_shrink_does_not_make_a_healthy_store_refuse_puts() {
+    let Some(disks) = SmallDisks::start(1, &["--log-mib", "1"]).await else { return };
+    let all = keys(0..960, 0);
+    for batch in all.chunks(16) {
+        disks.raw(batch, Some(&vec![7; 60_000])).await.unwrap();
+    }
+    until("a small log", async || (disks.file_len(0, "store/raft.redb") < 17 * MIB).then_some(()))
+        .await;
+    disks.leave(0, RESERVE + 6);
+    // The file's last pages stay in use, so only a copy can make it shorter.
+    disks.raw(&all[..780], None).await.unwrap();
+    until("a shrink", async || (disks.file_len(0, "store/kv.redb") < 48 * MIB).then_some(())).await;
+    assert!(!disks.cluster.said(0).contains("almost full"));
+}

@@ -1,0 +1,105 @@
+//! Drops the entries and snapshots of other stores for which the disk has no room.
+//!
+//! A leader with space accepts writes that a follower cannot store. The follower must neither skip
+//! an entry nor acknowledge one that it lacks. But Raft allows any message to be lost. So a full
+//! follower drops the message, falls behind like a store that is down, and catches up when it has
+//! space again.
+//!
+//! It then ignores that leader for a while. Otherwise, each answer to a heartbeat would bring the
+//! same entries again. If most members are full, they now elect one of themselves. That leader
+//! serves reads and refuses writes with a reason, where the old one could commit nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use prost::Message as _;
+use proto::eraftpb::{Entry, EntryType};
+use proto::raft_cmdpb::RaftCmdRequest;
+use proto::raft_serverpb::RaftMessage;
+use raftkv::snapshot::label;
+use raftkv::storage::{Shortage, removed_locks};
+use raftkv::{RegionId, StoreId, cmd};
+
+use super::space::Space;
+
+/// Ticks between two attempts to follow the ignored leaders.
+const RETRY_TICKS: u64 = 100;
+
+/// The disk space that a snapshot needs for each of its bytes. It is staged and then installed, and
+/// pages may be half empty.
+const SNAPSHOT_FACTOR: u64 = 4;
+
+/// Ticks after its last part for which a snapshot keeps its claim, while it is installed.
+const CLAIM_TICKS: u64 = 40;
+
+/// The writes that a store has accepted from other stores, but may not have on its disk yet.
+#[derive(Default)]
+pub(super) struct Intake {
+    ticks: u64,
+    /// The size of the entries since the last tick, in bytes.
+    received: u64,
+    /// The leaders whose entries were dropped.
+    ignored: BTreeSet<(RegionId, StoreId)>,
+    /// The space for each arriving snapshot, and the tick of its last part, by region and index.
+    claims: BTreeMap<(RegionId, u64), (u64, u64)>,
+    /// The regions whose snapshots were dropped since the last attempt, so that each is logged once.
+    dropped: BTreeSet<RegionId>,
+}
+
+impl Intake {
+    pub(super) fn tick(&mut self) {
+        self.ticks += 1;
+        self.received = 0;
+        self.claims.retain(|_, (_, last)| self.ticks - *last < CLAIM_TICKS);
+        if self.ticks.is_multiple_of(RETRY_TICKS) {
+            self.ignored.clear();
+            self.dropped.clear();
+        }
+    }
+
+    /// Returns false if a message must be dropped.
+    pub(super) fn admits(&mut self, message: &RaftMessage, space: &Space) -> bool {
+        let entries = message.message.as_ref().map_or(&[][..], |message| &message.entries);
+        if space.level == Some(Shortage::Full) {
+            let sender = (message.region_id, message.from_peer.map_or(0, |from| from.store_id));
+            if self.ignored.contains(&sender) || !entries.iter().all(passes_when_full) {
+                self.ignored.insert(sender);
+                return false;
+            }
+        }
+        // The disk is measured once in a tick, so a burst must not take all of its room before then.
+        if !entries.is_empty() && self.received > space.room() / 8 {
+            return false;
+        }
+        self.received += entries.iter().map(|entry| entry.data.len() as u64).sum::<u64>();
+        true
+    }
+
+    /// Returns false if a part of the snapshot in this message must be dropped. Its sender tries
+    /// again, with longer and longer pauses.
+    pub(super) fn admits_part(&mut self, message: &RaftMessage, space: &Space) -> bool {
+        let snapshot = message.message.as_ref().and_then(|message| message.snapshot.as_ref());
+        let Some((metadata, data)) = snapshot.and_then(label) else { return false };
+        let (region, files) = (message.region_id, data.meta.unwrap_or_default().cf_files);
+        let bytes = files.iter().map(|file| file.size).fold(0, u64::saturating_add);
+        let (id, need) = ((region, metadata.index), bytes.saturating_mul(SNAPSHOT_FACTOR));
+        let claimed = self.claims.values().map(|claim| claim.0).fold(need, u64::saturating_add);
+        let fits = self.claims.contains_key(&id) || claimed <= space.room() + space.reusable();
+        if fits && space.level != Some(Shortage::Full) {
+            self.claims.insert(id, (need, self.ticks));
+            return true;
+        }
+        if self.dropped.insert(region) {
+            tracing::warn!(region, bytes, "the disk has no room for a snapshot: free some space");
+        }
+        false
+    }
+}
+
+/// Returns true for an entry that a full leader would propose, too.
+fn passes_when_full(entry: &Entry) -> bool {
+    entry.entry_type() != EntryType::EntryNormal
+        || RaftCmdRequest::decode(&entry.data[..]).is_ok_and(|command| {
+            command.requests.is_empty()
+                || cmd::batch(&command.requests).is_ok_and(|batch| removed_locks(&batch) > 0)
+        })
+}
