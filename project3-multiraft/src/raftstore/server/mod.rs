@@ -25,6 +25,7 @@
 //! - `status`: pages for people and for Prometheus. The caller that starts a store may add more
 //!   pages ([`Served`]).
 //! - `space`, `intake`: the writes that a store gives up when its disk fills.
+//! - `spare`: a file whose space lets the store start on a full disk.
 //! - `links`: the links that the playground has cut.
 //!
 //! # Queues
@@ -54,6 +55,7 @@ mod pd_client;
 pub(crate) mod record;
 mod replace;
 mod space;
+mod spare;
 mod stamps;
 mod start;
 mod status;

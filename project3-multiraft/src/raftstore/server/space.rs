@@ -30,7 +30,8 @@
 //! count as space, because commits need some for their copies. They never stand for the last quarter
 //! of the reserve or for the margin, because the log cannot use them.
 //!
-//! Left out: the margin is an estimate. If accepted writes need more, the store still exits.
+//! Left out: the margin is an estimate. If accepted writes need more, the store still exits, and
+//! starts again with its `spare`.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -42,12 +43,13 @@ use raftkv::storage::Shortage;
 use standalone::engine::Engine;
 
 use super::driver::Inputs;
+use super::spare::Spare;
 
 /// The default reserve. A small disk keeps a quarter of its size instead.
 const RESERVE_BYTES: u64 = 256 << 20;
 
 /// The largest margin. A small disk keeps a sixteenth of its size instead.
-const MARGIN_BYTES: u64 = 16 << 20;
+pub(super) const MARGIN_BYTES: u64 = 16 << 20;
 
 /// The time for which a file's copy still counts as free after it has replaced the file. The old
 /// file takes space until its last reader is gone.
@@ -60,6 +62,7 @@ const PAUSE: Duration = Duration::from_secs(2);
 pub(super) struct Space {
     store: u64,
     kv: Engine,
+    spare: Spare,
     storage: Arc<RaftStorage<Inputs>>,
     /// The operator's choice of a reserve, in bytes.
     wanted: Option<u64>,
@@ -82,6 +85,7 @@ impl Space {
     pub(super) fn new(
         store: u64,
         kv: Engine,
+        spare: Spare,
         storage: Arc<RaftStorage<Inputs>>,
         wanted: Option<u64>,
     ) -> Self {
@@ -89,6 +93,7 @@ impl Space {
         let mut space = Space {
             store,
             kv,
+            spare,
             storage,
             wanted,
             counted,
@@ -129,6 +134,8 @@ impl Space {
         // Entries may still have to go from the journal into the log's table, and into the data.
         let need = (1 << 20) + 2 * log_bytes + path.metadata().map_or(0, |file| file.len() / 8);
         self.margin = need.min(MARGIN_BYTES).min(disk.total_space() / 16);
+        // A start may use one margin, and the store then needs another to take deletes.
+        self.spare.grow(2 * self.margin, self.available);
         // A shrink returns its space soon, and ends early if the disk gets full.
         let copy_size = |name: &str| size_on_disk(&path.with_file_name(name));
         if let Some(copy) = copy_size("kv.copy").or_else(|| copy_size("raft.copy")) {
@@ -188,7 +195,7 @@ impl Drop for Space {
 }
 
 /// Returns the bytes that a file has on the disk. Its length includes holes.
-fn size_on_disk(file: &Path) -> Option<u64> {
+pub(super) fn size_on_disk(file: &Path) -> Option<u64> {
     fs4::FileExt::allocated_size(&std::fs::File::open(file).ok()?).ok()
 }
 

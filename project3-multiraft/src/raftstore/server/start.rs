@@ -29,7 +29,8 @@ use super::pd::{Pd, Retries};
 use super::pd_client::{Reports, live};
 use super::record::Record;
 use super::replace::{advise, advise_end, advise_start};
-use super::space::Space;
+use super::space::{MARGIN_BYTES, Space};
+use super::spare::Spare;
 use super::{leave, stamps, status};
 use crate::membership::Node;
 use crate::process::AnyError;
@@ -111,6 +112,7 @@ impl StoreServer {
         let failed = |error| advise_start(&settings.data, error);
         let lost = |error| advise(&settings.data, error);
         let mut data = DataDir::open(&settings.data, &LAYOUT).map_err(|e| lost(e.into()))?;
+        let spare = Spare::open(data.path(), MARGIN_BYTES);
         let advertised = options.advertise_addr.as_deref();
         // Only check the address for now. Opening large files takes many seconds, and clients would
         // wait at an open port instead of going to the new leaders.
@@ -176,7 +178,7 @@ impl StoreServer {
         let (inputs, incoming) = Inputs::new();
         let storage = Arc::new(RaftStorage::new(inputs.clone()).in_cluster(pd.cluster()));
         let reserve = options.reserve_mib.map(|mib| mib.saturating_mul(1 << 20));
-        let space = Space::new(id, kv.clone(), storage.clone(), reserve);
+        let space = Space::new(id, kv.clone(), spare, storage.clone(), reserve);
         let (done, dones) = mpsc::unbounded_channel();
         let (counts, counted) = watch::channel(Counts {
             is_short_of_space: space.level.is_some(),

@@ -121,3 +121,26 @@ async fn a_shrink_does_not_make_a_healthy_store_refuse_puts() {
     until("a shrink", async || (disks.file_len(0, "store/kv.redb") < 48 * MIB).then_some(())).await;
     assert!(!disks.cluster.said(0).contains("almost full"));
 }
+
+#[tokio::test]
+async fn a_store_starts_after_another_program_has_taken_the_last_byte() {
+    let Some(mut disks) = SmallDisks::start(1, &[]).await else { return };
+    assert!(disks.file_len(0, "spare") < 4 * MIB, "a new store, as in a playground, needs little");
+    let (all, value) = (keys(0..120, 0), vec![7; 60_000]);
+    for batch in all.chunks(8) {
+        disks.raw(batch, Some(&value)).await.unwrap();
+    }
+    for round in 0..2 {
+        disks.cluster.kill(0);
+        disks.leave(0, 0);
+        disks.cluster.revive(0);
+        for key in &all[round..] {
+            assert!(disks.raw_get(key).await.as_ref() == Some(&value));
+        }
+        if round == 0 {
+            until("a delete", async || disks.raw(&all[..1], None).await.ok()).await;
+        }
+    }
+    disks.clear(0);
+    until("a put", async || disks.raw(&all[..1], Some(b"v")).await.ok()).await;
+}
