@@ -15,7 +15,7 @@
 use std::future::Future;
 use std::sync::{PoisonError, RwLock};
 
-use proto::kvrpcpb::Context;
+use proto::kvrpcpb::{Context, DiskFullOpt};
 use proto::raft_cmdpb::RaftRequestHeader;
 use standalone::engine::CF_LOCK;
 use standalone::fields::check_context;
@@ -95,6 +95,13 @@ impl<I: Inbox> RaftStorage<I> {
         self.refusal_at(Shortage::Short)
     }
 
+    /// Returns the refusal for the new values of one request. A client can mark the values that it
+    /// writes in order to delete data. Those are taken down to the floor.
+    pub fn refusal_of_values(&self, context: Option<&Context>) -> Option<Error> {
+        let is_marked = context.is_some_and(|c| c.disk_full_opt() != DiskFullOpt::NotAllowedOnFull);
+        self.refusal_at(if is_marked { Shortage::Floor } else { Shortage::Short })
+    }
+
     /// Returns the refusal, if the store is at this level or a later one.
     pub fn refusal_at(&self, level: Shortage) -> Option<Error> {
         let shortage = self.shortage.read().unwrap_or_else(PoisonError::into_inner);
@@ -127,7 +134,7 @@ impl<I: Inbox> Storage for RaftStorage<I> {
         check_context(context, self.cluster)?;
         let is_raw_put = |change: &Modify| matches!(change, Modify::Put { key, .. } if is_raw(key));
         let refusal = if batch.iter().any(is_raw_put) {
-            self.shortage()
+            self.refusal_of_values(Some(context))
         } else {
             self.refusal_at(Shortage::Full).filter(|_| removed_locks(&batch) == 0)
         };

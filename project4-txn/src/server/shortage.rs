@@ -28,7 +28,7 @@ impl Refusal {
         if !request.mutations.iter().any(|m| matches!(m.op(), Op::Put | Op::Insert)) {
             return Refusal::of_locks(regions);
         }
-        let error = regions.storage.shortage()?;
+        let error = regions.storage.refusal_of_values(request.context.as_ref())?;
         Some(Refusal { error, applies_to: |_| true })
     }
 

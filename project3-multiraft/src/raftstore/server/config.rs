@@ -99,8 +99,8 @@ pub struct Options {
     #[arg(long, value_name = "N")]
     pub log_mib: Option<u64>,
 
-    /// The free disk space below which the store takes no new values, in MiB [default: 256, or a
-    /// quarter of a small disk]
+    /// The free disk space below which the store takes no new values, in MiB. Below half of it,
+    /// the store takes no new transactions [default: 256, or a quarter of a small disk]
     #[arg(long, value_name = "N")]
     pub reserve_mib: Option<u64>,
 

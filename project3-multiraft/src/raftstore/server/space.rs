@@ -7,6 +7,7 @@
 //! | write | short | floor | full | decided in |
 //! |---|---|---|---|---|
 //! | raw put or swap; prewrite with a put | no | no | no | `RaftStorage`; project 4's `shortage.rs` |
+//! | the same, marked `AllowedOnAlmostFull` | yes | no | no | the same |
 //! | rollback that finds no lock | no | no | no | `shortage.rs` |
 //! | rollback that finds locks on only some keys | yes | no | no | `shortage.rs` |
 //! | prewrite of deletes, pessimistic lock | yes | no | no | `shortage.rs` |
@@ -44,6 +45,12 @@ use standalone::engine::Engine;
 
 use super::driver::Inputs;
 use super::spare::Spare;
+
+/// The steps that give a store space again. Refusals and `tinykv ctl health` print them, and the
+/// manual explains them.
+pub const WAY_OUT: &str = "add space or a store, or delete data. After deletes in transactions, run \
+    `tinykv ctl gc --life-time 0`. If deletes are still refused after that, restart the stores with \
+    a lower --reserve-mib";
 
 /// The default reserve. A small disk keeps a quarter of its size instead.
 const RESERVE_BYTES: u64 = 256 << 20;
@@ -159,15 +166,12 @@ impl Space {
     }
 
     fn refusal(&self, level: Shortage) -> String {
-        let (store, mib) = (self.store, self.reserve >> 20);
         let what = match level {
             Shortage::Short => "no new values",
             Shortage::Floor => "no new values or transactions",
             _ => "no writes",
         };
-        format!(
-            "the disk of store {store} is almost full, so it takes {what}: delete data, or free its reserve of {mib} MiB"
-        )
+        format!("the disk of store {} is almost full, so it takes {what}: {WAY_OUT}", self.store)
     }
 
     /// Keeps the count of the free pages current, while it can decide the level.

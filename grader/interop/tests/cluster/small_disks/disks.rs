@@ -70,7 +70,8 @@ macro_rules! call {
         let attempt = async || {
             let (mut store, context) = $disks.leader().await?;
             let mut request = request.clone();
-            request.context = Some(context);
+            let disk_full_opt = request.context.map_or(0, |context| context.disk_full_opt);
+            request.context = Some(proto::kvrpcpb::Context { disk_full_opt, ..context });
             let answer = store.$method(request).await.ok()?.into_inner();
             answer.region_error.is_none().then_some(answer)
         };

@@ -1,9 +1,10 @@
 //! Tests real stores on disks that really run out.
 
 mod disks;
+mod seeded;
 
 use interop::wait::until;
-use proto::kvrpcpb::{Mutation, PessimisticLockRequest};
+use proto::kvrpcpb::{Context, DiskFullOpt, Mutation, PessimisticLockRequest, RawPutRequest};
 
 use disks::{MIB, RESERVE, SmallDisks, call, keys, prewrite, written};
 
@@ -143,4 +144,43 @@ async fn a_store_starts_after_another_program_has_taken_the_last_byte() {
     }
     disks.clear(0);
     until("a put", async || disks.raw(&all[..1], Some(b"v")).await.ok()).await;
+}
+
+#[tokio::test]
+async fn marked_puts_are_taken_down_to_the_floor() {
+    let Some(disks) = SmallDisks::start(1, &[]).await else { return };
+    let disk_full_opt = DiskFullOpt::AllowedOnAlmostFull.into();
+    let marked = Some(Context { disk_full_opt, ..Default::default() });
+    for (mib, level, is_taken) in [(50, "no new values", true), (25, "or transactions", false)] {
+        disks.leave(0, mib);
+        disks.logs(0, level).await;
+        let (key, start) = (keys(0..1, 0), disks.now().await);
+        let mut request = prewrite(&key, Some(b"v"), start);
+        disks.prewrite(request.clone()).await.unwrap_err();
+        request.context.clone_from(&marked);
+        assert_eq!(disks.prewrite(request).await.is_ok(), is_taken, "with {mib} MiB");
+        if is_taken {
+            disks.commit(&key, start).await;
+        }
+        let put = RawPutRequest { context: marked.clone(), key: "k".into(), ..Default::default() };
+        assert_eq!(call!(disks, raw_put, put).error.is_empty(), is_taken, "with {mib} MiB");
+    }
+}
+
+#[tokio::test]
+async fn a_lower_reserve_lets_refused_deletes_through() {
+    let config = tempfile::NamedTempFile::new().unwrap();
+    let flags = ["--config", config.path().to_str().unwrap()];
+    let Some(mut disks) = SmallDisks::start(1, &flags).await else { return };
+    disks.leave(0, 24);
+    disks.logs(0, "or transactions").await;
+    let refusal = disks.txn(&keys(0..1, 0), None).await.unwrap_err();
+    let (_, steps) = refusal.split_once(": ").unwrap();
+    assert!(steps.contains("restart the stores with a lower --reserve-mib"), "{refusal}");
+    until(steps, async || disks.ctl("health").contains(steps).then_some(())).await;
+
+    std::fs::write(&config, "reserve-mib = 6").unwrap();
+    disks.restart(0);
+    disks.txn(&keys(0..1, 0), None).await.unwrap();
+    disks.txn(&keys(1..2, 0), Some(b"a counter")).await.unwrap();
 }
