@@ -142,8 +142,12 @@ async fn run<D: Driven>(
                 break;
             }
         }
-        for input in backlog.release(driven.is_behind()) {
+        let was_behind = driven.is_behind();
+        for input in backlog.release(was_behind) {
             driven.input(input, now())?;
+            if !was_behind && driven.is_behind() {
+                break;
+            }
         }
         driven.round(now(), inputs.is_empty() && dones.is_empty())?;
         if !goes_on {

@@ -71,6 +71,17 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
+    /// Returns true if all entries are applied, and their data is durable.
+    #[cfg(feature = "server")]
+    pub(super) fn is_synced(&self) -> bool {
+        self.data.is_empty()
+            && self.writes.committing.is_none()
+            && self.writes.unsynced.is_empty()
+            && self.replicas.values().all(|replica| {
+                replica.apply.state().applied_index >= replica.peer.status().last_index
+            })
+    }
+
     /// Gives each region that has cached entries an equal share.
     fn trim_caches(&mut self, budget: usize) {
         let all = self.replicas.values_mut().map(|replica| replica.peer.node_mut().storage_mut());

@@ -148,7 +148,7 @@ impl Driver {
         if self.space.level.is_some() {
             self.store.save_space(self.space.log_budget());
         }
-        self.intake.tick();
+        self.intake.tick(&self.space, || self.store.is_synced());
         self.ticks += 1;
         let duties = self.stopping.is_stopped().then(|| self.store.hand_over_all());
         if duties.is_some() || self.ticks.is_multiple_of(TOLD_TICKS) {
@@ -270,6 +270,9 @@ impl Driven for Driver {
             Input::Request(request, since) => {
                 self.metrics.propose.observe(since.elapsed().as_secs_f64());
                 let (kind, region) = about(&request);
+                if let Request::Write(write, _) = &request {
+                    self.intake.count(&write.requests, &self.space);
+                }
                 self.expects_reader |= depends_on_read(&request);
                 self.metrics.proposals.with_label_values(&[kind]).inc();
                 self.store.request(request, now, now + TIMEOUT)?;
@@ -325,7 +328,7 @@ impl Driven for Driver {
     }
 
     fn is_behind(&self) -> bool {
-        self.store.is_behind() || self.executor.is_behind()
+        self.store.is_behind() || self.executor.is_behind() || self.intake.must_wait(&self.space)
     }
 
     fn is_stuck(&self) -> bool {

@@ -1,4 +1,8 @@
-//! Drops the entries and snapshots of other stores for which the disk has no room.
+//! Delays or drops the writes for which the disk has no room.
+//!
+//! The disk is measured once in a tick, and a burst must not use it up before then. Even a delete
+//! copies a page for each key, and the old page is free only after a sync. So the store adds up the
+//! space that its accepted writes may take, and lets further ones wait at a quarter of its room.
 //!
 //! A leader with space accepts writes that a follower cannot store. The follower must neither skip
 //! an entry nor acknowledge one that it lacks. But Raft allows any message to be lost. So a full
@@ -13,13 +17,22 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message as _;
 use proto::eraftpb::{Entry, EntryType};
-use proto::raft_cmdpb::RaftCmdRequest;
+use proto::raft_cmdpb::{RaftCmdRequest, Request};
 use proto::raft_serverpb::RaftMessage;
 use raftkv::snapshot::label;
 use raftkv::storage::{Shortage, removed_locks};
 use raftkv::{RegionId, StoreId, cmd};
 
 use super::space::Space;
+
+/// The space that a write may take for each of its keys, in bytes.
+const PAGE_BYTES: u64 = 4 << 10;
+
+/// The space that accepted writes may take even on a full disk, in bytes.
+const LEAST_PENDING: u64 = 256 << 10;
+
+/// The longest wait for a sync, in ticks. A region without a majority never applies its writes.
+const SYNC_TICKS: u64 = 20;
 
 /// Ticks between two attempts to follow the ignored leaders.
 const RETRY_TICKS: u64 = 100;
@@ -31,12 +44,14 @@ const SNAPSHOT_FACTOR: u64 = 4;
 /// Ticks after its last part for which a snapshot keeps its claim, while it is installed.
 const CLAIM_TICKS: u64 = 40;
 
-/// The writes that a store has accepted from other stores, but may not have on its disk yet.
+/// The writes that a store has accepted, but may not have on its disk yet.
 #[derive(Default)]
 pub(super) struct Intake {
     ticks: u64,
-    /// The size of the entries since the last tick, in bytes.
-    received: u64,
+    /// The space that these writes may take, in bytes.
+    pending: u64,
+    /// The last tick at which writes did not have to wait.
+    last_open: u64,
     /// The leaders whose entries were dropped.
     ignored: BTreeSet<(RegionId, StoreId)>,
     /// The space for each arriving snapshot, and the tick of its last part, by region and index.
@@ -46,13 +61,34 @@ pub(super) struct Intake {
 }
 
 impl Intake {
-    pub(super) fn tick(&mut self) {
+    /// Handles a tick. `is_synced` returns true if all accepted writes are in the data's file.
+    pub(super) fn tick(&mut self, space: &Space, is_synced: impl FnOnce() -> bool) {
         self.ticks += 1;
-        self.received = 0;
+        if space.level.is_none() || is_synced() || self.ticks - self.last_open >= SYNC_TICKS {
+            self.pending = 0;
+        }
+        if !self.must_wait(space) {
+            self.last_open = self.ticks;
+        }
         self.claims.retain(|_, (_, last)| self.ticks - *last < CLAIM_TICKS);
         if self.ticks.is_multiple_of(RETRY_TICKS) {
             self.ignored.clear();
             self.dropped.clear();
+        }
+    }
+
+    /// Returns true if further writes and entries must wait.
+    pub(super) fn must_wait(&self, space: &Space) -> bool {
+        self.pending > LEAST_PENDING.max(space.room() / 4)
+    }
+
+    /// Counts the pages that an accepted write may copy. A store with its reserve has room for them.
+    pub(super) fn count(&mut self, requests: &[Request], space: &Space) {
+        if space.level.is_some() {
+            let has_range = requests.iter().any(|request| request.delete_range.is_some());
+            let pages = PAGE_BYTES * requests.len() as u64;
+            self.pending =
+                self.pending.saturating_add(if has_range { space.room() } else { pages });
         }
     }
 
@@ -66,11 +102,14 @@ impl Intake {
                 return false;
             }
         }
-        // The disk is measured once in a tick, so a burst must not take all of its room before then.
-        if !entries.is_empty() && self.received > space.room() / 8 {
-            return false;
+        for entry in entries {
+            self.pending = self.pending.saturating_add(2 * entry.data.len() as u64);
+            if space.level.is_some()
+                && let Ok(command) = RaftCmdRequest::decode(entry.data.clone())
+            {
+                self.count(&command.requests, space);
+            }
         }
-        self.received += entries.iter().map(|entry| entry.data.len() as u64).sum::<u64>();
         true
     }
 

@@ -25,7 +25,8 @@
 //! bounded by the existing locks, and the floor allows no new ones.
 //!
 //! The writes that go on must not grow the files either. So a short store syncs its data in every
-//! tick, and truncates its logs early. At the floor, it no longer keeps a long log for a slow member.
+//! tick, lets large writes wait for that (`intake`), and truncates its logs early. At the floor, it no
+//! longer keeps a long log for a slow member.
 //!
 //! Deleting data frees pages inside `kv.redb`, but rarely makes the file shorter. Half of those pages
 //! count as space, because commits need some for their copies. They never stand for the last quarter

@@ -70,6 +70,27 @@ async fn the_log_does_not_use_up_the_disk() {
 }
 
 #[tokio::test]
+async fn scattered_deletes_do_not_use_up_the_disk() {
+    let Some(mut disks) = SmallDisks::start(1, &["--log-mib", "1"]).await else { return };
+    let all = keys(0..48_000, 0);
+    for batch in all.chunks(1000) {
+        disks.raw(batch, Some(&[7; 900])).await.unwrap();
+    }
+    disks.restart(0);
+    disks.leave(0, 30);
+    disks.logs(0, "or transactions").await;
+    for first in 0..2 {
+        // Each of these keys is on another page.
+        let scattered: Vec<_> = all[first..].iter().step_by(4).cloned().collect();
+        let deletes = scattered.chunks(2000).map(|batch| disks.raw(batch, None));
+        futures_util::future::try_join_all(deletes).await.unwrap();
+        // A write is answered before its pages are copied, but a read waits for them.
+        assert_eq!(disks.raw_get(&scattered[0]).await, None);
+    }
+    disks.assert_running();
+}
+
+#[tokio::test]
 async fn a_full_store_takes_only_the_ends_of_transactions() {
     let Some(mut disks) = SmallDisks::start(3, &[]).await else { return };
     let (few, start) = (keys(0..2, 0), disks.now().await);
