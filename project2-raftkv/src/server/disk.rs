@@ -32,7 +32,8 @@ const JOURNAL_BYTES: usize = 16 << 20;
 #[non_exhaustive]
 pub struct MemoryBudget {
     pub data_pages: usize,
-    /// Pages of the log, which are read only for followers that are far behind.
+    /// Pages of the log. redb keeps changed pages in half of them. If a fold of the journal does not
+    /// fit there, its pages are written, read for their checksums, and written again.
     pub log_pages: usize,
     /// The newest entries of all regions.
     pub entries: usize,
@@ -41,7 +42,7 @@ pub struct MemoryBudget {
 impl MemoryBudget {
     /// Divides this many bytes among the caches.
     pub fn of(bytes: usize) -> Self {
-        let (log_pages, entries) = (bytes / 16, bytes / 8);
+        let (log_pages, entries) = (bytes / 4, bytes / 8);
         MemoryBudget { data_pages: bytes - log_pages - entries, log_pages, entries }
     }
 }
