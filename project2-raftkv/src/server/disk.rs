@@ -32,8 +32,8 @@ const JOURNAL_BYTES: usize = 16 << 20;
 #[non_exhaustive]
 pub struct MemoryBudget {
     pub data_pages: usize,
-    /// Pages of the log. redb keeps changed pages in half of them. If a fold of the journal does not
-    /// fit there, its pages are written, read for their checksums, and written again.
+    /// Pages of the log. redb keeps changed pages in half of them. If a fold of the journal does
+    /// not fit there, its pages are written, read for their checksums, and written again.
     pub log_pages: usize,
     /// The newest entries of all regions.
     pub entries: usize,

@@ -1,8 +1,8 @@
 //! The writes of transactions that a store refuses while it is short of disk space. Project 3's
 //! `space.rs` defines the levels, and lists all writes.
 //!
-//! The store refuses a command's *write*, and not the call. So a repeated call still learns that its
-//! first attempt has succeeded.
+//! The store refuses a command's *write*, and not the call. So a repeated call still learns that
+//! its first attempt has succeeded.
 //!
 //! After a refused prewrite, a client rolls back all its keys, and each would get a record. So a
 //! rollback that finds no lock is refused, too. It must not be acknowledged without its records,

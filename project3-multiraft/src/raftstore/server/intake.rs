@@ -56,7 +56,8 @@ pub(super) struct Intake {
     ignored: BTreeSet<(RegionId, StoreId)>,
     /// The space for each arriving snapshot, and the tick of its last part, by region and index.
     claims: BTreeMap<(RegionId, u64), (u64, u64)>,
-    /// The regions whose snapshots were dropped since the last attempt, so that each is logged once.
+    /// The regions whose snapshots were dropped since the last attempt, so that each is logged
+    /// once.
     dropped: BTreeSet<RegionId>,
 }
 
@@ -82,7 +83,8 @@ impl Intake {
         self.pending > LEAST_PENDING.max(space.room() / 4)
     }
 
-    /// Counts the pages that an accepted write may copy. A store with its reserve has room for them.
+    /// Counts the pages that an accepted write may copy. A store with its reserve has room for
+    /// them.
     pub(super) fn count(&mut self, requests: &[Request], space: &Space) {
         if space.level.is_some() {
             let has_range = requests.iter().any(|request| request.delete_range.is_some());

@@ -15,7 +15,7 @@
 //! | raw delete, delete of a range, garbage collection | yes | yes | no | `RaftStorage` |
 //! | heartbeat or push of a lock; a reader's rollback of a missing lock | yes | yes | no | `RaftStorage` |
 //! | commit, rollback or resolution of existing locks | yes | yes | yes | `RaftStorage` |
-//! | a leader's entry, on a follower | yes | yes | only as the rows around it | `intake` |
+//! | a leader's entry, on a follower | yes | yes | only if a full leader would propose it | `intake` |
 //! | vote, truncation, split by size, change of members, expiry | yes | yes | yes | |
 //! | snapshot | if it fits | if it fits | no | `intake` |
 //! | the copy that shrinks a file | if it fits | if it fits | if it fits | project 2's `shrinker.rs` |
@@ -25,8 +25,8 @@
 //! bounded by the existing locks, and the floor allows no new ones.
 //!
 //! The writes that go on must not grow the files either. So a short store syncs its data in every
-//! tick, lets large writes wait for that (`intake`), and truncates its logs early. At the floor, it no
-//! longer keeps a long log for a slow member.
+//! tick, lets large writes wait for that (`intake`), and truncates its logs early. At the floor, it
+//! no longer keeps a long log for a slow member.
 //!
 //! Deleting data frees pages inside `kv.redb`, but rarely makes the file shorter. Half of those pages
 //! count as space, because commits need some for their copies. They never stand for the last quarter
@@ -49,9 +49,9 @@ use super::spare::Spare;
 
 /// The steps that give a store space again. Refusals and `tinykv ctl health` print them, and the
 /// manual explains them.
-pub const WAY_OUT: &str = "add space or a store, or delete data. After deletes in transactions, run \
-    `tinykv ctl gc --life-time 0`. If deletes are still refused after that, restart the stores with \
-    a lower --reserve-mib";
+pub const WAY_OUT: &str = "add space or a store, or delete data. After deletes in transactions, \
+    run `tinykv ctl gc --life-time 0`. If deletes are still refused after that, restart the stores \
+    with a lower --reserve-mib";
 
 /// The default reserve. A small disk keeps a quarter of its size instead.
 const RESERVE_BYTES: u64 = 256 << 20;

@@ -1,12 +1,13 @@
 //! Keeps a spare file, so that a store starts again after another program has filled its disk.
 //!
 //! A start writes: it folds the journal into the log's table, applies the entries that were not
-//! synced, and saves a new stamp. So a start on a full disk first deletes the spare. A running store
-//! never does, because the other program may still be writing, and would take that space, too.
+//! synced, and saves a new stamp. So a start on a full disk first deletes the spare. A running
+//! store never does, because the other program may still be writing, and would take that space,
+//! too.
 //!
 //! The spare grows with the work that a start could have, so a store with little data has a small
-//! one. It takes at most a quarter of the free space. So a store that has used its spare has room to
-//! work, and a smaller spare for the next time.
+//! one. It takes at most a quarter of the free space. So a store that has used its spare has room
+//! to work, and a smaller spare for the next time.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};

@@ -189,7 +189,8 @@ impl SmallDisks {
         if error.is_empty() { Ok(()) } else { Err(for_space(error)) }
     }
 
-    /// Does the same in a transaction. After a refusal, it rolls back all keys, as the Go client does.
+    /// Does the same in a transaction. After a refusal, it rolls back all keys, as the Go client
+    /// does.
     pub async fn txn(&self, keys: &[Vec<u8>], value: Option<&[u8]>) -> Written {
         let start = self.now().await;
         let locked = self.prewrite(prewrite(keys, value, start)).await;
