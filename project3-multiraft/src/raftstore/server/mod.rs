@@ -24,6 +24,8 @@
 //! - `leave`: hands the leaderships over before the server stops.
 //! - `status`: pages for people and for Prometheus. The caller that starts a store may add more
 //!   pages ([`Served`]).
+//! - `space`, `intake`: the writes that a store gives up when its disk fills.
+//! - `spare`: a file whose space lets the store start on a full disk.
 //! - `links`: the links that the playground has cut.
 //!
 //! # Queues
@@ -43,6 +45,7 @@ mod commits;
 mod config;
 mod driver;
 mod identity;
+mod intake;
 mod leader;
 mod leave;
 mod links;
@@ -52,6 +55,7 @@ mod pd_client;
 pub(crate) mod record;
 mod replace;
 mod space;
+mod spare;
 mod stamps;
 mod start;
 mod status;
@@ -61,4 +65,5 @@ pub use driver::{Inputs, Order};
 pub use identity::reserve_id;
 pub use links::Links;
 pub use pd::{Pd, PdAnswer, PdError};
+pub use space::WAY_OUT;
 pub use start::{Clients, Handles, Served, StoreServer};
