@@ -1,6 +1,6 @@
 //! The read-only view of the cluster that schedulers and checkers get.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Millis;
 use super::config::{Config, Policy};
@@ -24,6 +24,8 @@ pub struct Board<'c> {
     /// A random number that sets where [`Board::shuffled`] begins.
     pub draw: u64,
     pub(super) influence: BTreeMap<u64, Influence>,
+    /// The stores that are too full for the region which a scheduler has just chosen.
+    pub(super) without_room: BTreeSet<u64>,
 }
 
 impl Board<'_> {
@@ -65,6 +67,7 @@ impl Board<'_> {
                 self.regions.on_store(info.id()).map_or(0, |regions| regions.pending.len());
             info.is_target(self.now, self.config)
                 && !info.is_short_of_space()
+                && !self.without_room.contains(&info.id())
                 && pending < self.config.max_pending_peers
         })
     }
@@ -76,13 +79,14 @@ impl Board<'_> {
         sources
     }
 
-    /// Returns the stores that are `Up` and alive, and neither stuck nor stopping. balance-leader
-    /// moves leaders between them.
+    /// Returns the stores that are `Up` and alive, and not stuck, stopping or short of space.
+    /// balance-leader moves leaders between them.
     pub fn in_service(&self) -> Vec<u64> {
         let fit = |info: &&StoreInfo| {
             info.store.state() == proto::metapb::StoreState::Up
                 && info.health(self.now, self.config) == Health::Alive
                 && !info.stats.as_ref().is_some_and(|stats| stats.is_busy || stats.is_stopping)
+                && !info.is_short_of_space()
         };
         self.stores.values().filter(fit).map(StoreInfo::id).collect()
     }
@@ -119,10 +123,7 @@ impl Board<'_> {
 
     /// Returns the regions of a set, starting at a random place. Otherwise each search would try
     /// the same region first.
-    pub fn shuffled<'s>(
-        &'s self,
-        set: &'s std::collections::BTreeSet<u64>,
-    ) -> impl Iterator<Item = &'s RegionInfo> {
+    pub fn shuffled<'s>(&'s self, set: &'s BTreeSet<u64>) -> impl Iterator<Item = &'s RegionInfo> {
         let (first, last) = (set.first().copied().unwrap_or(0), set.last().copied().unwrap_or(0));
         let begin = first + self.draw % (last - first + 1);
         set.range(begin..).chain(set.range(..begin)).filter_map(|id| self.regions.get(*id))

@@ -25,6 +25,7 @@
 //!   and [`check_replicas`] are functions from a board to a [`Proposal`].
 //! - [`Operator`] is a proposal turned into [`Step`]s. [`Operators`] holds one per region, and the
 //!   last ones that ended.
+//! - `space` keeps new peers and leaders away from disks that are filling up.
 //! - [`Ids`] and `standalone::pd::Tso` allocate numbers that are never repeated.
 //! - `replicated` runs the scheduler on three or five machines, with the Raft of stages 2A to 3A.
 //!
@@ -76,6 +77,7 @@ mod saved;
 mod scatter;
 #[cfg(feature = "server")]
 pub mod server;
+mod space;
 mod step;
 mod store;
 

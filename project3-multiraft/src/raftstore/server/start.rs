@@ -177,8 +177,11 @@ impl StoreServer {
         let reserve = options.reserve_mib.map(|mib| mib.saturating_mul(1 << 20));
         let space = Space::new(id, kv.clone(), storage.clone(), reserve);
         let (done, dones) = mpsc::unbounded_channel();
-        let (counts, counted) =
-            watch::channel(Counts { is_short_of_space: space.is_short, ..Counts::default() });
+        let (counts, counted) = watch::channel(Counts {
+            is_short_of_space: space.is_short,
+            reserve: space.reserve,
+            ..Counts::default()
+        });
         let maintain = stamps::maintain(
             neighbours.clone(),
             settings.data.clone(),

@@ -17,7 +17,7 @@ mod schedule;
 mod split;
 mod stores;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use proto::metapb::{self, StoreState};
@@ -205,6 +205,7 @@ impl Cluster {
             now,
             draw,
             influence,
+            without_room: BTreeSet::new(),
         }
     }
 

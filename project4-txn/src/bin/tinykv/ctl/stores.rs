@@ -31,10 +31,14 @@ const READS: usize = 256;
 /// The maximum number of region ids in one line.
 const LISTED: usize = 10;
 
-/// The result of `health` for a cluster that serves all keys but needs attention.
+/// The result of `health` for a cluster that answers all reads but needs attention.
 #[derive(Debug, thiserror::Error)]
-#[error("degraded: all keys are served, but the cluster needs attention")]
-pub struct Degraded;
+pub enum Degraded {
+    #[error("degraded: all keys are served, but the cluster needs attention")]
+    Serves,
+    #[error("degraded: all keys can be read, but some take no writes")]
+    RefusesWrites,
+}
 
 impl Degraded {
     /// The exit code for a degraded cluster. An invalid command line exits with 2, and any other
@@ -56,6 +60,7 @@ enum Condition {
 struct Observed {
     store: Store,
     condition: Condition,
+    is_short_of_space: bool,
 }
 
 impl Observed {
@@ -72,7 +77,7 @@ impl Observed {
 impl Session {
     pub(super) async fn stores(&self) -> Result<(), AnyError> {
         let regions = self.client.pd().known_regions().await?;
-        for Observed { store, condition } in self.observe().await? {
+        for Observed { store, condition, .. } in self.observe().await? {
             let here = |peer: &&Peer| peer.store_id == store.id;
             let peers = regions.iter().flat_map(peers).filter(here).count();
             let leaders = regions.iter().filter_map(|region| region.leader.as_ref());
@@ -109,6 +114,8 @@ impl Session {
                 "store {id} has only {mib} MiB left on its disk, and takes no new values: delete data, or add space or a store"
             )));
         }
+        let refusing = refusing_writes(&regions, &stores);
+        warnings.extend(list("regions whose leader takes no new values", &refusing));
         let short = regions.iter().filter(|region| copies(region, &stores) < replicas);
         let short: Vec<u64> = short.filter_map(|found| Some(found.region.as_ref()?.id)).collect();
         warnings
@@ -131,7 +138,8 @@ impl Session {
             return Err(format!("unavailable: {next}").into());
         }
         if !warnings.is_empty() {
-            return Err(Degraded.into());
+            let how = if refusing.is_empty() { Degraded::Serves } else { Degraded::RefusesWrites };
+            return Err(how.into());
         }
         let up = stores.iter().filter(|store| store.works()).count();
         Ok(say(format_args!("healthy: stores {up}, regions {}, copies {replicas}", regions.len()))?)
@@ -223,12 +231,14 @@ impl Session {
     /// Calls all stores that are not removed.
     async fn observe(&self) -> Result<Vec<Observed>, AnyError> {
         let calls = self.client.pd().stores().await?.into_iter().map(async |store| {
-            let condition = match self.call(&store).await {
-                Err(why) => Condition::Silent(why),
-                Ok(()) if self.client.pd().stats(store.id).await?.is_busy => Condition::Stuck,
-                Ok(()) => Condition::Works,
+            let (condition, is_short_of_space) = if let Err(why) = self.call(&store).await {
+                (Condition::Silent(why), false)
+            } else {
+                let stats = self.client.pd().stats(store.id).await?;
+                let condition = if stats.is_busy { Condition::Stuck } else { Condition::Works };
+                (condition, stats.is_short_of_space)
             };
-            Ok(Observed { store, condition })
+            Ok(Observed { store, condition, is_short_of_space })
         });
         join_all(calls).await.into_iter().collect()
     }
@@ -307,7 +317,15 @@ fn copies(region: &pdpb::Region, stores: &[Observed]) -> usize {
     peers(region).iter().filter(works).count()
 }
 
-fn warning(Observed { store, condition }: &Observed) -> Option<String> {
+/// Returns the regions with keys whose leader is short of space.
+fn refusing_writes(regions: &[pdpb::Region], stores: &[Observed]) -> Vec<u64> {
+    let is_short = |id| stores.iter().any(|seen| seen.store.id == id && seen.is_short_of_space);
+    let led = regions.iter().filter(|found| found.leader.is_some_and(|it| is_short(it.store_id)));
+    let led = led.filter_map(|found| found.region.as_ref());
+    led.filter(|region| region.start_key[..] != TAIL_START[..]).map(|region| region.id).collect()
+}
+
+fn warning(Observed { store, condition, .. }: &Observed) -> Option<String> {
     let (id, address) = (store.id, &store.address);
     match (store.state(), condition) {
         (StoreState::Up, Condition::Silent(why)) => Some(format!(
