@@ -28,6 +28,12 @@
 //! A member keeps working while its disk writes, so heartbeats never wait for a sync. If one write
 //! lasts for [`STUCK_TICKS`], the member falls silent until it ends, and the others take over.
 //!
+//! # Taking part
+//!
+//! A member helps a majority only if it stores entries. So the leader counts it as active only
+//! while its log is complete or growing. A member that finds itself on an older copy of its disk
+//! does not answer that leader. Otherwise a leader that cannot commit would keep leading.
+//!
 //! # After a restart
 //!
 //! A restarted scheduler waits for the stores' reports, because its data may be an older copy. A new
@@ -135,6 +141,8 @@ struct Leading {
     waiting: Vec<Waiting>,
     /// The tick of each member's last answer to a heartbeat.
     answered: BTreeMap<u64, u64>,
+    /// Each member's match index, and the last tick at which its log was complete or has grown.
+    stored: BTreeMap<u64, (u64, u64)>,
     /// The members' settings that this leader has proposed.
     proposed: BTreeMap<u64, Retention>,
     /// The group's setting when `cluster` was opened.
@@ -163,6 +171,10 @@ pub(super) struct Member {
     /// True if the bound on timestamps is known not to come from an older copy.
     is_current: bool,
     is_removed: bool,
+    /// The term and the commit index of the last heartbeat that was beyond this member's log.
+    lost: (u64, u64),
+    /// The tick from which an older copy of this member's disk is reported again.
+    warns_at: u64,
     /// The last ticket that was issued, and the last one that a majority has confirmed.
     issued: Ticket,
     confirmed: Ticket,
@@ -209,6 +221,8 @@ impl Member {
             leading: None,
             is_current: false,
             is_removed: false,
+            lost: (0, 0),
+            warns_at: 0,
             issued: 0,
             confirmed: 0,
             ticks: 0,
@@ -313,6 +327,9 @@ impl Member {
             Some(Content::Hello(hello)) => self.hear_hello(from, address, is_for_me, hello),
             // Any other receiver had this address before.
             Some(Content::Raft(message)) if is_for_me => {
+                if self.notice_older_copy(&message) {
+                    return Ok(());
+                }
                 if let Some(leading) = &mut self.leading
                     && message.msg_type() == MessageType::MsgHeartbeatResponse
                 {

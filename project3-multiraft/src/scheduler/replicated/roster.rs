@@ -9,13 +9,15 @@
 //!   A follower forwards the greeting, because the sender may not know the leader's address.
 //! - **Replacing.** If a silent member has the sender's address, the leader removes that one first.
 
-use proto::eraftpb::{ConfChange, ConfChangeType, ConfState, Snapshot, SnapshotMetadata};
+use proto::eraftpb::{
+    ConfChange, ConfChangeType, ConfState, Message, MessageType, Snapshot, SnapshotMetadata,
+};
 use proto::schedulerpb::envelope::Content;
 use proto::schedulerpb::{Envelope, Hello};
 use raftcore::MemStorage;
 use raftkv::Result;
 
-use super::Member;
+use super::{Member, STUCK_TICKS};
 use crate::membership::MemberNode;
 use crate::scheduler::saved;
 
@@ -25,13 +27,14 @@ const MAX_MEMBERS: usize = 7;
 /// Ticks between two greetings of a member without a vote.
 const HELLO_TICKS: u64 = 4;
 
-/// Ticks between two warnings of such a member.
+/// Ticks between two warnings about a member that takes no part.
 const WARN_TICKS: u64 = 200;
 
 impl Member {
     pub(super) fn tick_roster(&mut self) -> Result<()> {
         let oldest = self.ticks.saturating_sub(self.patience());
         self.heard.retain(|_, (_, tick)| *tick >= oldest);
+        self.watch_logs();
         if self.node.raft().promotable() {
             self.promote();
         } else if self.may_found() {
@@ -47,12 +50,52 @@ impl Member {
         2 * self.setup.raft.election_tick
     }
 
-    /// Returns each member's address, and whether it votes and answers. Only a leader lists any.
+    /// Notes whose logs are complete or have grown, and warns of running members with other logs.
+    fn watch_logs(&mut self) {
+        let Some(leading) = &mut self.leading else { return };
+        let raft = self.node.raft();
+        for (id, address) in self.state.members() {
+            let has = raft.progress().get(&id).map_or(0, |progress| progress.match_index);
+            let (had, tick) = leading.stored.entry(id).or_insert((has, self.ticks));
+            if has > *had || has == raft.log.last_index() {
+                (*had, *tick) = (has, self.ticks);
+            } else if (self.ticks - *tick) % WARN_TICKS == STUCK_TICKS
+                && self.heard.contains_key(&id)
+            {
+                tracing::warn!(address, "a member runs, but stores no entries: see its log");
+            }
+        }
+    }
+
+    /// Returns true if the message comes from a leader that relies on entries which this member has
+    /// lost. A heartbeat commits only acknowledged entries, and its leader never sends those again.
+    pub(super) fn notice_older_copy(&mut self, message: &Message) -> bool {
+        let (kind, last_index) = (message.msg_type(), self.node.raft().log.last_index());
+        if kind == MessageType::MsgHeartbeat && message.commit > last_index {
+            self.lost = (message.term, message.commit);
+        }
+        let is_from_leader = matches!(kind, MessageType::MsgHeartbeat | MessageType::MsgAppend);
+        let is_older = is_from_leader && message.term == self.lost.0 && last_index < self.lost.1;
+        if is_older && self.ticks >= self.warns_at {
+            self.warns_at = self.ticks + WARN_TICKS;
+            tracing::error!(
+                "this member's directory is an older copy: it lacks entries that the member has \
+                 acknowledged. Start it on an empty directory, with --members"
+            );
+        }
+        is_older
+    }
+
+    /// Returns each member's address, and whether it votes, answers and stores entries. Only a
+    /// leader lists any.
     pub(in crate::scheduler) fn activity(&self) -> Vec<(String, bool)> {
         let Some(leading) = &self.leading else { return Vec::new() };
         let is_recent = |tick: &u64| self.ticks <= tick + self.patience();
         let answers = |id| id == self.state.id || leading.answered.get(&id).is_some_and(is_recent);
-        let is_active = |id| answers(id) && self.voters().any(|(voter, _)| voter == id);
+        let is_stalled =
+            |id| leading.stored.get(&id).is_some_and(|(_, tick)| self.ticks > tick + STUCK_TICKS);
+        let is_active =
+            |id| answers(id) && !is_stalled(id) && self.voters().any(|(voter, _)| voter == id);
         self.state.members().map(|(id, address)| (address.to_owned(), is_active(id))).collect()
     }
 

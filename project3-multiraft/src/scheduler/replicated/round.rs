@@ -188,6 +188,7 @@ impl Member {
             orders: Vec::new(),
             waiting: Vec::new(),
             answered: BTreeMap::new(),
+            stored: BTreeMap::new(),
             proposed: BTreeMap::new(),
             max_replicas,
         });

@@ -213,7 +213,7 @@ fn with_members(registry: Registry, driver: &Driver) -> Result<Registry, prometh
         driver.member(|m| (m.serves(), m.activity())).unwrap_or((true, Vec::new()));
     let leader = IntGauge::new("etcd_server_is_leader", "1 if this member leads.")?;
     leader.set(leads.into());
-    let about = Opts::new("scheduler_member_active", "1 if a member votes and answers the leader.");
+    let about = Opts::new("scheduler_member_active", "1 if a member votes and stores entries.");
     let active = IntGaugeVec::new(about, &["address"])?;
     for (address, is_active) in members {
         active.with_label_values(&[&address]).set(is_active.into());

@@ -1,5 +1,6 @@
 //! An operator rebuilds, empties or misconfigures a member.
 
+use std::fs;
 use std::io::{Write as _, read_to_string};
 use std::net::TcpStream;
 
@@ -9,6 +10,7 @@ use interop::wait::block_until;
 
 use super::{ALL, Servers};
 use crate::cli::playground::running::tinykv;
+use crate::cluster::identity::copy;
 
 impl Servers {
     fn serving(members: &[usize]) -> Servers {
@@ -114,6 +116,34 @@ fn a_member_that_runs_without_a_vote_is_reported() {
     assert!(servers.page(2, "/metrics").contains("etcd_server_is_leader 0"));
     servers.members[1].kill();
     servers.expect_text("scheduler", 1, &format!("scheduler {address}  not leader"));
+}
+
+#[test]
+fn a_member_on_an_older_copy_is_reported_and_replaced() {
+    let mut servers = Servers::serving(&ALL);
+    let n = (servers.leader() + 1) % 3;
+    let (data, backup) = (servers.dir.path().join(n.to_string()), servers.dir.path().join("old"));
+    servers.members[n].kill();
+    copy(&data, &backup);
+    servers.start(n, &ALL);
+    servers.wait_for(&ALL);
+    // A store's start needs an entry. Without the third member, this one must acknowledge it.
+    let third = (n + 1) % 3;
+    servers.members[third].kill();
+    servers.start_store(&ALL);
+    servers.start(third, &ALL);
+    servers.wait_for(&ALL);
+
+    servers.lose_disk(n);
+    fs::rename(&backup, &data).unwrap();
+    servers.start(n, &ALL);
+    block_until("its error", || servers.members[n].said().contains("is an older copy"));
+    let address = servers.addresses[n].clone();
+    servers.expect_text("scheduler", 0, &format!("{address}  Inactive"));
+    servers.expect_text("health", 3, &format!("{address} runs, but does not vote"));
+    servers.lose_disk(n);
+    servers.start(n, &ALL);
+    servers.says(&["health"]);
 }
 
 #[test]

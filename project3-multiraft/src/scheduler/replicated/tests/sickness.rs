@@ -1,4 +1,4 @@
-//! Members with slow disks, or with other options than the rest.
+//! Members with slow disks or old data, or with other options than the rest.
 
 use super::world::{World, address};
 use super::{expect_timestamps, formed, is_written};
@@ -18,6 +18,11 @@ fn settle(world: &mut World) -> usize {
     world.leader().expect("it has just answered")
 }
 
+fn inactive(world: &mut World, leader: usize) -> Vec<String> {
+    let members = world.member(leader).activity().into_iter();
+    members.filter(|(_, is_active)| !is_active).map(|(address, _)| address).collect()
+}
+
 #[test]
 fn members_with_slow_disks_keep_their_leader_and_elect_the_next() {
     for (mut world, leader) in serving(3) {
@@ -25,6 +30,7 @@ fn members_with_slow_disks_keep_their_leader_and_elect_the_next() {
         for _ in 0..300 {
             world.run(1);
             assert_eq!(world.leader(), Some(leader));
+            assert!(inactive(&mut world, leader).is_empty());
         }
         expect_timestamps(&mut world);
         world.crash(leader);
@@ -65,6 +71,41 @@ fn a_leader_with_a_stuck_disk_is_replaced_and_reported_until_it_recovers() {
             inactive.retain(|(_, is_active)| !is_active);
             assert_eq!(inactive, expected);
         }
+    }
+}
+
+#[test]
+fn members_that_answer_but_store_no_entries_are_reported_until_they_do() {
+    for (mut world, leader) in serving(3) {
+        for (loses_entries, expected) in [(true, 2), (false, 0)] {
+            // This clock needs a new bound, so the log grows.
+            world.machines[leader].skew += 60_000;
+            world.loses_entries = loses_entries;
+            world.run(120);
+            assert_eq!(inactive(&mut world, leader).len(), expected);
+        }
+    }
+}
+
+#[test]
+fn a_member_on_an_older_copy_is_reported_unless_it_catches_up() {
+    for (mut world, leader) in serving(3) {
+        let (restored, other) = ((leader + 1) % 3, (leader + 2) % 3);
+        world.crash(restored);
+        let copy = world.machines[restored].image.clone();
+        world.start(restored);
+        world.machines[leader].skew = 60_000;
+        settle(&mut world);
+        world.crash(restored);
+        world.machines[restored].image = copy;
+        world.start(restored);
+        // Without PreVote, it forces an election, and the next leader probes its log anew.
+        let leader = settle(&mut world);
+        let [has, all] = [restored, leader].map(|n| world.member(n).node.raft().log.last_index());
+        assert_eq!(inactive(&mut world, leader) == [address(restored)], has < all);
+        world.crash(other);
+        world.machines[leader].skew = 120_000;
+        expect_timestamps(&mut world);
     }
 }
 

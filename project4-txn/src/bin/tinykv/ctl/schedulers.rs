@@ -28,7 +28,7 @@ impl FromStr for Address {
 struct Observed {
     address: String,
     leads: bool,
-    /// True if it has a vote, and answers the leader.
+    /// True if it has a vote, answers the leader and stores its entries.
     is_active: bool,
     answer: Result<(), String>,
 }
@@ -41,7 +41,7 @@ impl Session {
             let state = match answer {
                 _ if leads => "Up  leads",
                 Ok(()) if is_active => "Up",
-                Ok(()) => "Inactive  (runs, but does not vote)",
+                Ok(()) => "Inactive  (runs, but does not vote or store entries)",
                 Err(_) => "Down  (does not answer)",
             };
             say(format_args!("scheduler {address}  {state}"))?;
@@ -67,7 +67,9 @@ impl Session {
                 let problem = match answer {
                     Ok(()) if *is_active => return None,
                     Ok(()) => {
-                        "runs, but does not vote: stop no other member, and read its log".into()
+                        "runs, but does not vote or store entries: stop no other member, and read \
+                         its log"
+                            .into()
                     }
                     Err(why) => format!("does not answer ({why}): start it"),
                 };
