@@ -8,6 +8,9 @@
 //! reports to it. So a store remembers the members of its scheduler, and takes another one only if
 //! none of them answers. If it finds two that lead, it tells the other one to stop. A caller that
 //! remembers nothing refuses addresses that disagree.
+//!
+//! A store at a new address remembers nothing. It may be part of a copy of the whole cluster, which
+//! must neither join the original's scheduler nor stop it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -27,6 +30,7 @@ use tonic::Status;
 use tonic::transport::{Channel, Error};
 
 use super::identity;
+use super::record::Record;
 
 /// The pause between two searches, and the time limit for one.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -104,11 +108,15 @@ impl Members {
         Ok(members)
     }
 
-    /// Recalls the cluster and the scheduler of the store in `data`. A later step reports damage.
-    pub(super) fn recall(&mut self, data: &Path) {
-        let known = identity::read(data).ok().flatten().and_then(|known| known.header);
-        self.cluster = known.map(|header| header.cluster_id);
-        let saved = known.and(std::fs::read(self.file.insert(data.join(FILE))).ok());
+    /// Recalls the cluster of the store in `data`, and its scheduler unless the store's address has
+    /// changed. A later step reports damage.
+    pub(super) fn recall(&mut self, data: &Path, address: &str) {
+        let known = identity::read(data).ok().flatten().unwrap_or_default();
+        self.cluster = known.header.map(|header| header.cluster_id);
+        let record = Record::load(data).unwrap_or_default();
+        let last = known.store.and_then(|store| record.stores.get(&store.id));
+        let stays = self.cluster.is_some() && last.is_none_or(|last| last.address == address);
+        let saved = std::fs::read(self.file.insert(data.join(FILE))).ok().filter(|_| stays);
         self.roster = serde_json::from_slice(&saved.unwrap_or_default()).unwrap_or_default();
         self.connect_all(self.roster.clone());
     }

@@ -33,6 +33,7 @@ const WITNESS_TIMEOUT: Duration = Duration::from_secs(3);
 
 const STORE: &str = "multiraft-store";
 const CLUSTER: &str = "multiraft-cluster";
+const ADDRESS: &str = "multiraft-address";
 
 /// The reason why another process objects to a store's directory.
 pub(super) enum DirectoryConflict {
@@ -100,6 +101,24 @@ impl Stores {
         }
     }
 
+    /// Refuses a sender that has not announced its address to this store's scheduler. A copy of the
+    /// cluster has the same ids, and knows the original's addresses until all its stores have
+    /// started.
+    async fn check_address(&self, store: u64, metadata: &MetadataMap) -> Result<(), Status> {
+        // Older releases send no address, and a store that asks about its stamp has not announced
+        // one.
+        let claimed = metadata.get(ADDRESS).filter(|_| !metadata.contains_key(STAMP));
+        let Some(claimed) = claimed else { return Ok(()) };
+        let is_known = self.record().stores.get(&store).is_some_and(|it| *claimed == it.address);
+        if is_known || *claimed == self.address_of(store).await? {
+            return Ok(());
+        }
+        Err(Status::unavailable(format!(
+            "the receiver's scheduler knows store {store} at another address. If the sender \
+             belongs to a copy of the cluster, start all stores of that copy"
+        )))
+    }
+
     /// Asks the scheduler for a store's current address.
     async fn ask(&self, store: u64) -> Result<Option<String>, PdError> {
         let request = GetStoreRequest { header: Some(self.pd.header()), store_id: store };
@@ -132,6 +151,9 @@ impl Neighbours for Stores {
     fn introduce(&self, metadata: &mut MetadataMap) {
         metadata.insert(STORE, self.me.into());
         metadata.insert(CLUSTER, self.pd.cluster().into());
+        if let Some(Ok(address)) = self.record().stores.get(&self.me).map(|me| me.address.parse()) {
+            metadata.insert(ADDRESS, address);
+        }
     }
 
     async fn admit(&self, metadata: &MetadataMap) -> Result<u64, Status> {
@@ -150,7 +172,7 @@ impl Neighbours for Stores {
             if number(metadata, STAMP).is_some_and(|stamp| stamp < known) {
                 return Err(Status::data_loss(format!("store {store} starts on an older copy")));
             }
-            return Ok(store);
+            return self.check_address(store, metadata).await.map(|()| store);
         }
         Err(Status::failed_precondition(format!(
             "this store belongs to cluster {own}, but store {store} to cluster {cluster}"

@@ -167,16 +167,17 @@ impl Pd {
         Self::wait_as(None, address, security).await
     }
 
-    /// Works like [`Pd::wait_for`]. With a store's directory, it keeps to that store's scheduler.
+    /// Works like [`Pd::wait_for`]. With a store's directory and address, it keeps to that store's
+    /// scheduler.
     pub(super) async fn wait_as(
-        store: Option<&Path>,
+        store: Option<(&Path, &str)>,
         address: &str,
         security: &Security,
     ) -> Result<Pd, String> {
         let mut members = Members::new(address, security)
             .map_err(|e| format!("`scheduler` is {address}: {e}. Give it as HOST:PORT"))?;
-        if let Some(data) = store {
-            members.recall(data);
+        if let Some((data, own_address)) = store {
+            members.recall(data, own_address);
         }
         let mut attempts = 0_u64;
         let (first, answer) = loop {

@@ -115,10 +115,12 @@ impl StoreServer {
         // wait at an open port instead of going to the new leaders.
         let trial = Listener::bind_advertised(&settings.addr, advertised).await?;
         settings.security.verify(Some(trial.advertised()))?;
+        let own_address = trial.advertised().to_owned();
         drop(trial);
         let pages = crate::pages::bind(&settings.status_addr).await?;
         let mut retries = Retries::default();
-        let pd = Pd::wait_as(Some(data.path()), &settings.scheduler, &settings.security).await?;
+        let place = Some((data.path(), &own_address[..]));
+        let pd = Pd::wait_as(place, &settings.scheduler, &settings.security).await?;
         let identity = loop {
             match identify(&data, &pd).await {
                 Ok(identity) => break identity,

@@ -1,0 +1,81 @@
+//! Tests that a cluster's backup, started at other addresses, leaves the original alone.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use interop::binary;
+use interop::cluster::Cluster;
+use interop::process::Process;
+use interop::wait::block_until;
+use tempfile::TempDir;
+
+use super::identity::copy;
+use crate::cli::playground::running::tinykv;
+
+/// Stops a whole cluster, and copies its scheduler and its first store.
+fn backed_up(size: usize) -> (Cluster, TempDir) {
+    let mut cluster = Cluster::tinykv(size, &[], &[]);
+    block_until("all copies", || cluster.status().is_some_and(|status| status.is_whole(size)));
+    (0..size).for_each(|store| cluster.kill(store));
+    cluster.kill_scheduler();
+    let backup = TempDir::new().unwrap();
+    copy(&cluster.scheduler_disk(), &backup.path().join("scheduler"));
+    copy(&cluster.disk(0), &backup.path().join("store"));
+    (cluster, backup)
+}
+
+/// Starts the scheduler and the store of a backup, at free ports.
+fn start_copy(backup: &Path) -> [Process; 2] {
+    let command = |server: &str| -> Command {
+        let mut command = tinykv();
+        command.args([server, "--addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0", "--data"]);
+        command.arg(backup.join(server)).args(["--log", "info,raftkv=debug"]);
+        command
+    };
+    let scheduler = Process::started(&mut command("scheduler"));
+    let pd = scheduler.field("addr").unwrap();
+    let store = Process::started(command("store").args(["--scheduler", pd]));
+    [scheduler, store]
+}
+
+#[test]
+fn a_copy_and_its_original_serve_side_by_side() {
+    for original_is_first in [false, true] {
+        let (mut original, backup) = backed_up(1);
+        if original_is_first {
+            original.revive_scheduler();
+        }
+        let copy = start_copy(backup.path());
+        if !original_is_first {
+            original.revive_scheduler();
+        }
+        original.revive(0);
+        // Between two stamps, a store looks for its scheduler several times.
+        let record = || fs::read(backup.path().join("store/store/cluster.json")).unwrap();
+        let before = record();
+        block_until("a new stamp", || record() != before);
+
+        let both = [&original.pd()[0][..], copy[0].field("addr").unwrap()];
+        for pd in both {
+            block_until("a write", || binary::ctl(pd, "", &["put", "pd", pd]).status.success());
+        }
+        for pd in both {
+            let read = binary::ctl(pd, "", &["get", "pd"]).stdout;
+            assert_eq!(String::from_utf8_lossy(&read).trim(), pd);
+        }
+    }
+}
+
+#[test]
+fn a_store_refuses_the_messages_of_a_copy() {
+    let (mut original, backup) = backed_up(2);
+    original.revive_scheduler();
+    original.revive(1);
+    // The copy's scheduler knows only the original's address of the second store.
+    let [_scheduler, store] = start_copy(backup.path());
+    block_until("a refusal", || store.said().contains("at another address"));
+    original.revive(0);
+    let pd = &original.pd()[0];
+    block_until("a write", || binary::ctl(pd, "", &["put", "key", "value"]).status.success());
+}
