@@ -114,3 +114,17 @@ async fn a_new_store_gets_no_more_than_fits() {
     })
     .await;
 }
+
+#[test]
+fn a_split_loses_no_copies() {
+    let cluster = Cluster::tinykv(3, &[], &[]);
+    says(&cluster, "health", "healthy");
+    for key in ["b", "c", "d"] {
+        says(&cluster, &format!("split {key}"), "epoch");
+        block_until("the new leader's report", || {
+            ctl(&cluster, "region").lines().all(|line| line.contains("leads"))
+        });
+        let said = ctl(&cluster, "health");
+        assert!(!said.contains("working copies"), "{said}");
+    }
+}

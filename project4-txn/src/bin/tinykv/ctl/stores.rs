@@ -3,6 +3,7 @@
 //! A store's state in PD does not reflect its health, and PD is slow to notice a dead store or
 //! leader. So these commands call the stores themselves, as a client would.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -13,7 +14,7 @@ use proto::metapb::{Peer, PeerRole, Region, Store, StoreState};
 use proto::pdpb;
 use standalone::keys::TAIL_START;
 use standalone::server::{expiry, with_causes};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 use txn::server::unknown_store;
 
 use super::Session;
@@ -24,6 +25,10 @@ use crate::show::say;
 
 /// The time limit for the answer of a store or a region.
 const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The time in which a leader reports its region twice, and the pause between two looks at that.
+const TWO_REPORTS: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_millis(250);
 
 /// The maximum number of regions that are read at a time.
 const READS: usize = 256;
@@ -116,8 +121,7 @@ impl Session {
         }
         let refusing = refusing_writes(&regions, &stores);
         warnings.extend(list("regions whose leader takes no new values", &refusing));
-        let short = regions.iter().filter(|region| copies(region, &stores) < replicas);
-        let short: Vec<u64> = short.filter_map(|found| Some(found.region.as_ref()?.id)).collect();
+        let short = self.lacking_copies(&regions, &stores, replicas).await?;
         warnings
             .extend(list(&format!("regions with fewer than {replicas} working copies"), &short));
         warnings.extend(shortage(&stores, replicas));
@@ -143,6 +147,32 @@ impl Session {
         }
         let up = stores.iter().filter(|store| store.works()).count();
         Ok(say(format_args!("healthy: stores {up}, regions {}, copies {replicas}", regions.len()))?)
+    }
+
+    /// Returns the regions with too few working copies.
+    ///
+    /// After a split or an election, the leader's first report lists all followers as pending,
+    /// because none has answered yet. So a pending peer is missing only if the next report agrees.
+    async fn lacking_copies(
+        &self,
+        regions: &[pdpb::Region],
+        stores: &[Observed],
+        replicas: usize,
+    ) -> Result<Vec<u64>, AnyError> {
+        let id = |found: &pdpb::Region| found.region.as_ref().map_or(0, |region| region.id);
+        let lacks = |found: &pdpb::Region| copies(found, stores) < replicas;
+        let may_recover = |found: &pdpb::Region| {
+            !lacks(&pdpb::Region { pending_peers: Vec::new(), ..found.clone() })
+        };
+        let mut lacking: Vec<_> = regions.iter().filter(|found| lacks(found)).cloned().collect();
+        let deadline = Instant::now() + TWO_REPORTS;
+        while lacking.iter().any(may_recover) && Instant::now() < deadline {
+            sleep(PAUSE).await;
+            let ids: BTreeSet<u64> = lacking.iter().map(id).collect();
+            lacking = self.client.pd().known_regions().await?;
+            lacking.retain(|found| ids.contains(&id(found)) && lacks(found));
+        }
+        Ok(lacking.iter().map(id).collect())
     }
 
     /// Returns a line for each store that is near its reserve of disk space, or has a region that
