@@ -1,6 +1,7 @@
 //! Clusters of real processes: failures, repairs, upgrades and metrics.
 
 pub(crate) mod budgets;
+pub(crate) mod copies;
 pub(crate) mod costs;
 pub(crate) mod data_dirs;
 pub(crate) mod failpoints;
@@ -8,6 +9,7 @@ pub(crate) mod full_disks;
 pub(crate) mod identity;
 pub(crate) mod metrics;
 pub(crate) mod multi_cluster;
+pub(crate) mod placement;
 pub(crate) mod raw_only;
 pub(crate) mod real_cluster;
 pub(crate) mod released;

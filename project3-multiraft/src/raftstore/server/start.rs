@@ -118,10 +118,12 @@ impl StoreServer {
         // wait at an open port instead of going to the new leaders.
         let trial = Listener::bind_advertised(&settings.addr, advertised).await?;
         settings.security.verify(Some(trial.advertised()))?;
+        let own_address = trial.advertised().to_owned();
         drop(trial);
         let pages = crate::pages::bind(&settings.status_addr).await?;
         let mut retries = Retries::default();
-        let pd = Pd::wait_as(Some(data.path()), &settings.scheduler, &settings.security).await?;
+        let place = Some((data.path(), &own_address[..]));
+        let pd = Pd::wait_as(place, &settings.scheduler, &settings.security).await?;
         let identity = loop {
             match identify(&data, &pd).await {
                 Ok(identity) => break identity,
@@ -182,6 +184,7 @@ impl StoreServer {
         let (done, dones) = mpsc::unbounded_channel();
         let (counts, counted) = watch::channel(Counts {
             is_short_of_space: space.level.is_some(),
+            reserve: space.reserve,
             ..Counts::default()
         });
         let maintain = stamps::maintain(

@@ -3,6 +3,7 @@
 //! A store's state in PD does not reflect its health, and PD is slow to notice a dead store or
 //! leader. So these commands call the stores themselves, as a client would.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -13,7 +14,7 @@ use proto::metapb::{Peer, PeerRole, Region, Store, StoreState};
 use proto::pdpb;
 use standalone::keys::TAIL_START;
 use standalone::server::{expiry, with_causes};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 use txn::server::unknown_store;
 
 use super::Session;
@@ -25,16 +26,24 @@ use crate::show::say;
 /// The time limit for the answer of a store or a region.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
+/// The time in which a leader reports its region twice, and the pause between two looks at that.
+const TWO_REPORTS: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_millis(250);
+
 /// The maximum number of regions that are read at a time.
 const READS: usize = 256;
 
 /// The maximum number of region ids in one line.
 const LISTED: usize = 10;
 
-/// The result of `health` for a cluster that serves all keys but needs attention.
+/// The result of `health` for a cluster that answers all reads but needs attention.
 #[derive(Debug, thiserror::Error)]
-#[error("degraded: all keys are served, but the cluster needs attention")]
-pub struct Degraded;
+pub enum Degraded {
+    #[error("degraded: all keys are served, but the cluster needs attention")]
+    Serves,
+    #[error("degraded: all keys can be read, but some take no writes")]
+    RefusesWrites,
+}
 
 impl Degraded {
     /// The exit code for a degraded cluster. An invalid command line exits with 2, and any other
@@ -56,6 +65,7 @@ enum Condition {
 struct Observed {
     store: Store,
     condition: Condition,
+    is_short_of_space: bool,
 }
 
 impl Observed {
@@ -72,7 +82,7 @@ impl Observed {
 impl Session {
     pub(super) async fn stores(&self) -> Result<(), AnyError> {
         let regions = self.client.pd().known_regions().await?;
-        for Observed { store, condition } in self.observe().await? {
+        for Observed { store, condition, .. } in self.observe().await? {
             let here = |peer: &&Peer| peer.store_id == store.id;
             let peers = regions.iter().flat_map(peers).filter(here).count();
             let leaders = regions.iter().filter_map(|region| region.leader.as_ref());
@@ -109,8 +119,9 @@ impl Session {
                 "store {id} has only {mib} MiB left on its disk, and takes no new values: delete data, or add space or a store"
             )));
         }
-        let short = regions.iter().filter(|region| copies(region, &stores) < replicas);
-        let short: Vec<u64> = short.filter_map(|found| Some(found.region.as_ref()?.id)).collect();
+        let refusing = refusing_writes(&regions, &stores);
+        warnings.extend(list("regions whose leader takes no new values", &refusing));
+        let short = self.lacking_copies(&regions, &stores, replicas).await?;
         warnings
             .extend(list(&format!("regions with fewer than {replicas} working copies"), &short));
         warnings.extend(shortage(&stores, replicas));
@@ -131,10 +142,37 @@ impl Session {
             return Err(format!("unavailable: {next}").into());
         }
         if !warnings.is_empty() {
-            return Err(Degraded.into());
+            let how = if refusing.is_empty() { Degraded::Serves } else { Degraded::RefusesWrites };
+            return Err(how.into());
         }
         let up = stores.iter().filter(|store| store.works()).count();
         Ok(say(format_args!("healthy: stores {up}, regions {}, copies {replicas}", regions.len()))?)
+    }
+
+    /// Returns the regions with too few working copies.
+    ///
+    /// After a split or an election, the leader's first report lists all followers as pending,
+    /// because none has answered yet. So a pending peer is missing only if the next report agrees.
+    async fn lacking_copies(
+        &self,
+        regions: &[pdpb::Region],
+        stores: &[Observed],
+        replicas: usize,
+    ) -> Result<Vec<u64>, AnyError> {
+        let id = |found: &pdpb::Region| found.region.as_ref().map_or(0, |region| region.id);
+        let lacks = |found: &pdpb::Region| copies(found, stores) < replicas;
+        let may_recover = |found: &pdpb::Region| {
+            !lacks(&pdpb::Region { pending_peers: Vec::new(), ..found.clone() })
+        };
+        let mut lacking: Vec<_> = regions.iter().filter(|found| lacks(found)).cloned().collect();
+        let deadline = Instant::now() + TWO_REPORTS;
+        while lacking.iter().any(may_recover) && Instant::now() < deadline {
+            sleep(PAUSE).await;
+            let ids: BTreeSet<u64> = lacking.iter().map(id).collect();
+            lacking = self.client.pd().known_regions().await?;
+            lacking.retain(|found| ids.contains(&id(found)) && lacks(found));
+        }
+        Ok(lacking.iter().map(id).collect())
     }
 
     /// Returns a line for each store that is near its reserve of disk space, or has a region that
@@ -223,12 +261,14 @@ impl Session {
     /// Calls all stores that are not removed.
     async fn observe(&self) -> Result<Vec<Observed>, AnyError> {
         let calls = self.client.pd().stores().await?.into_iter().map(async |store| {
-            let condition = match self.call(&store).await {
-                Err(why) => Condition::Silent(why),
-                Ok(()) if self.client.pd().stats(store.id).await?.is_busy => Condition::Stuck,
-                Ok(()) => Condition::Works,
+            let (condition, is_short_of_space) = if let Err(why) = self.call(&store).await {
+                (Condition::Silent(why), false)
+            } else {
+                let stats = self.client.pd().stats(store.id).await?;
+                let condition = if stats.is_busy { Condition::Stuck } else { Condition::Works };
+                (condition, stats.is_short_of_space)
             };
-            Ok(Observed { store, condition })
+            Ok(Observed { store, condition, is_short_of_space })
         });
         join_all(calls).await.into_iter().collect()
     }
@@ -307,7 +347,15 @@ fn copies(region: &pdpb::Region, stores: &[Observed]) -> usize {
     peers(region).iter().filter(works).count()
 }
 
-fn warning(Observed { store, condition }: &Observed) -> Option<String> {
+/// Returns the regions with keys whose leader is short of space.
+fn refusing_writes(regions: &[pdpb::Region], stores: &[Observed]) -> Vec<u64> {
+    let is_short = |id| stores.iter().any(|seen| seen.store.id == id && seen.is_short_of_space);
+    let led = regions.iter().filter(|found| found.leader.is_some_and(|it| is_short(it.store_id)));
+    let led = led.filter_map(|found| found.region.as_ref());
+    led.filter(|region| region.start_key[..] != TAIL_START[..]).map(|region| region.id).collect()
+}
+
+fn warning(Observed { store, condition, .. }: &Observed) -> Option<String> {
     let (id, address) = (store.id, &store.address);
     match (store.state(), condition) {
         (StoreState::Up, Condition::Silent(why)) => Some(format!(
