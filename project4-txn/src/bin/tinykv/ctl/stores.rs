@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use multiraft::raftstore::server::WAY_OUT;
 use proto::health::HealthCheckRequest;
 use proto::health::health_client::HealthClient;
 use proto::kvrpcpb::{RawGetRequest, RawScanRequest};
@@ -116,7 +117,7 @@ impl Session {
             let stats = self.client.pd().stats(store.id).await?;
             let (id, mib) = (store.id, stats.available >> 20);
             warnings.extend(stats.is_short_of_space.then(|| format!(
-                "store {id} has only {mib} MiB left on its disk, and takes no new values: delete data, or add space or a store"
+                "store {id} has only {mib} MiB left on its disk, and takes no new values: {WAY_OUT}"
             )));
         }
         let refusing = refusing_writes(&regions, &stores);
@@ -185,7 +186,7 @@ impl Session {
                 let (id, left, reserve) =
                     (seen.store.id, stats.available >> 20, stats.reserve >> 20);
                 lines.push(format!(
-                    "warning: store {id} has {left} MiB left on its disk, and refuses new values below {reserve} MiB: delete data, or add space or a store"
+                    "warning: store {id} has {left} MiB left on its disk, and refuses new values below {reserve} MiB: {WAY_OUT}"
                 ));
             }
             let region = stats.unsplittable_region;
