@@ -103,7 +103,7 @@ fn a_change_without_an_epoch_is_served(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.conf_change, chapter-3b.md#serve, since 0.1.16
+// graded: 3B after 3B.propose, chapter-3b.md#serve, since 0.1.16
 /// An admin command that is invalid when it arrives does not enter the log.
 ///
 /// While a change is in the log and not applied, the leader accepts no other.
