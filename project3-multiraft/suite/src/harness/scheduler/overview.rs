@@ -42,7 +42,7 @@ impl Overview {
                 }
             }
             Input::RemoveStore(store, _) => {
-                self.stores.entry(*store).or_default().is_leaving = true
+                self.stores.entry(*store).or_default().is_leaving = true;
             }
             // After a restart, all silence counts from the start.
             Input::Open { .. } => {

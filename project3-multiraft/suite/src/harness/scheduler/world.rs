@@ -394,7 +394,8 @@ impl<'w, 'a> Pd<'w, 'a> {
                 match &mut self.overview {
                     Some(overview) => overview.report(region),
                     None => {
-                        self.run.describe_state(vec![format!("the last accepted report: {region}")])
+                        self.run
+                            .describe_state(vec![format!("the last accepted report: {region}")]);
                     }
                 }
                 Ok(())
