@@ -62,7 +62,10 @@ pub fn check(workspace: &Workspace) -> Result<Vec<Complaint>> {
     // are normal there.
     if !Holes::find(workspace, &course)?.is_starter() {
         checker.strays(strays);
-        checker.complaints.extend(zoo::guesses::check(workspace, &course));
+        // The track has fewer tests.
+        if !track::is_on(workspace) {
+            checker.complaints.extend(zoo::guesses::check(workspace, &course));
+        }
     }
     let mut complaints = checker.complaints;
     complaints.extend(zoo::check(workspace)?);
