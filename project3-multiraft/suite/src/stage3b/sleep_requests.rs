@@ -14,8 +14,9 @@ use crate::harness::store::bench::{Bench, Followers, arrival, config, ensure};
 use crate::harness::store::config::StoreConfig;
 use crate::harness::store::member_steps::learner;
 use crate::harness::store::script::{
-    LEADER, ME, OTHER, PARENT, at_conf_ver, envelope, heartbeat, parent, parent_of, voter,
+    LEADER, ME, OTHER, PARENT, at_conf_ver, envelope, header, heartbeat, parent, parent_of, voter,
 };
+use crate::harness::store::test_cluster::put_command;
 
 holes::graded_tests!(Cluster);
 
@@ -109,6 +110,7 @@ fn a_leader_does_not_ask_while_a_member_lacks_entries(run: &mut Run<'_, Cluster>
     let mut bench = start(run, parent_of(&[ME, learner(14, 4)]))?;
     bench.followers = Followers::Silent;
     bench.lead()?;
+    bench.execute(&put_command(header(&parent()), b"a", b"1"))?;
     bench.tick(SLEEP_TICKS + 4)?;
     ensure(
         !has_sent(&bench, MsgHibernateRequest),
