@@ -71,12 +71,18 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
+    /// Returns true if applied data is on its way to a sync.
+    #[cfg(feature = "server")]
+    pub(super) fn is_writing_data(&self) -> bool {
+        !self.data.is_empty()
+            || self.writes.committing.is_some()
+            || !self.writes.unsynced.is_empty()
+    }
+
     /// Returns true if all entries are applied, and their data is durable.
     #[cfg(feature = "server")]
     pub(super) fn is_synced(&self) -> bool {
-        self.data.is_empty()
-            && self.writes.committing.is_none()
-            && self.writes.unsynced.is_empty()
+        !self.is_writing_data()
             && self.replicas.values().all(|replica| {
                 replica.apply.state().applied_index >= replica.peer.status().last_index
             })

@@ -148,7 +148,7 @@ impl Driver {
         if self.space.level.is_some() {
             self.store.save_space(self.space.log_budget());
         }
-        self.intake.tick(&self.space, || self.store.is_synced());
+        self.intake.tick(&self.space, self.store.is_writing_data(), || self.store.is_synced());
         self.ticks += 1;
         let duties = self.stopping.is_stopped().then(|| self.store.hand_over_all());
         if duties.is_some() || self.ticks.is_multiple_of(TOLD_TICKS) {

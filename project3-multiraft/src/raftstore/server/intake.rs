@@ -31,7 +31,7 @@ const PAGE_BYTES: u64 = 4 << 10;
 /// The space that accepted writes may take even on a full disk, in bytes.
 const LEAST_PENDING: u64 = 256 << 10;
 
-/// The longest wait for a sync, in ticks. A region without a majority never applies its writes.
+/// The longest wait with an idle disk, in ticks. A region without a majority applies no writes.
 const SYNC_TICKS: u64 = 20;
 
 /// Ticks between two attempts to follow the ignored leaders.
@@ -50,7 +50,7 @@ pub(super) struct Intake {
     ticks: u64,
     /// The space that these writes may take, in bytes.
     pending: u64,
-    /// The last tick at which writes did not have to wait.
+    /// The last tick at which writes did not have to wait, or waited for the disk.
     last_open: u64,
     /// The leaders whose entries were dropped.
     ignored: BTreeSet<(RegionId, StoreId)>,
@@ -63,12 +63,17 @@ pub(super) struct Intake {
 
 impl Intake {
     /// Handles a tick. `is_synced` returns true if all accepted writes are in the data's file.
-    pub(super) fn tick(&mut self, space: &Space, is_synced: impl FnOnce() -> bool) {
+    pub(super) fn tick(
+        &mut self,
+        space: &Space,
+        is_writing: bool,
+        is_synced: impl FnOnce() -> bool,
+    ) {
         self.ticks += 1;
         if space.level.is_none() || is_synced() || self.ticks - self.last_open >= SYNC_TICKS {
             self.pending = 0;
         }
-        if !self.must_wait(space) {
+        if is_writing || !self.must_wait(space) {
             self.last_open = self.ticks;
         }
         self.claims.retain(|_, (_, last)| self.ticks - *last < CLAIM_TICKS);

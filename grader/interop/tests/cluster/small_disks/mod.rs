@@ -83,13 +83,9 @@ async fn scattered_deletes_do_not_use_up_the_disk() {
         // Each of these keys is on another page.
         let scattered: Vec<_> = all[first..].iter().step_by(4).cloned().collect();
         let deletes = scattered.chunks(2000).map(|batch| disks.raw(batch, None));
-        let results = futures_util::future::join_all(deletes).await;
-        // If its syncs are slow, the store may reach its last margin, and then refuses deletes.
-        assert!(first > 0 || results.iter().any(Result::is_ok), "{results:?}");
-        for (batch, result) in scattered.chunks(2000).zip(results) {
-            // A write is answered before its pages are copied, but a read waits for them.
-            assert_eq!(disks.raw_get(&batch[0]).await.is_none(), result.is_ok());
-        }
+        futures_util::future::try_join_all(deletes).await.unwrap();
+        // A write is answered before its pages are copied, but a read waits for them.
+        assert_eq!(disks.raw_get(&scattered[0]).await, None);
     }
     disks.assert_running();
 }
