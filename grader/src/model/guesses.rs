@@ -12,7 +12,7 @@ use crate::model::workspace::Workspace;
 /// The path of the list. Each line has a test's name, and its holes with the likeliest first.
 pub const FILE: &str = "grader/guesses.txt";
 
-/// The most holes that a guess names. A longer list would guide nobody.
+/// The maximum number of holes in a guess. A longer list would not help.
 pub const MAX: usize = 3;
 
 /// The lines of [`FILE`], by test.

@@ -61,7 +61,7 @@ impl<N: MembershipNode> MultiStore<N> {
     ///   peer or a tombstone here is certain of the removal (see `knows_members`). A sender that
     ///   may still be a member is never told so.
     /// - Tombstone messages (`destroy_if_told`) and those with `extra_msg` (`extra`) are for the
-    ///   store itself, whoever sends them. They never reach Raft.
+    ///   store itself, from any sender. They never reach Raft.
     pub(super) fn admit(&mut self, message: RaftMessage) -> Result<Option<RaftMessage>> {
         // BEGIN SOLUTION 3B.admit
         let (Some(from), Some(to)) = (message.from_peer, message.to_peer) else { return Ok(None) };

@@ -57,7 +57,7 @@ impl Aim {
         for (bug, finding) in bugs.iter().zip(findings) {
             let HuntResult::Caught { test, .. } = &finding.result else { continue };
             let (test, places) = (course.test(test)?.1, changed_holes(bug, &files));
-            // A test with several seeds may count as a storm, whose last hole is no guess.
+            // A test with several seeds may count as a storm, which gets no default guess.
             let last = Some(test.after.as_str()).filter(|_| test.seeds <= 1);
             if holes.guess(course, &test.name, last).iter().any(|h| places.contains(&h.id)) {
                 aim.hits += 1;
