@@ -205,7 +205,7 @@ fn a_late_log_write_does_not_undo_a_snapshot(run: &mut Run<'_, Cluster>) -> Outc
     world.finish()
 }
 
-// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#snapshots
+// graded: 2CB after 2CB.snap_install, seeds 2, chapter-2c.md#the-followers-four-cases
 /// An old snapshot never replaces newer data.
 ///
 /// Parts and messages of snapshots arrive twice, out of order, and seconds late.

@@ -80,7 +80,7 @@ fn a_snapshot_is_durable_with_its_ready(run: &mut Tester) -> Outcome {
     )
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots, since 0.1.4
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#the-followers-four-cases, since 0.1.4
 /// A node accepts a snapshot that lists it only as an outgoing voter.
 ///
 /// The group may need this node to finish its change of members.
@@ -116,7 +116,7 @@ fn a_compaction_beyond_the_log_fails(run: &mut Tester) -> Outcome {
     )
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots, since 0.1.12
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#the-followers-four-cases, since 0.1.12
 /// If the term at a snapshot's index cannot be read, the node returns the storage's error.
 ///
 /// The log may match. Replacing it would lose the acknowledged entries after the snapshot.

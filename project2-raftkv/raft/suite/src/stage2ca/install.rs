@@ -34,7 +34,7 @@ fn a_snapshot_is_in_only_one_ready(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#the-followers-four-cases
 /// If the log lacks the last entry of a snapshot, the snapshot replaces the whole log (section 7).
 ///
 /// The follower's log then begins after the snapshot. A Ready hands the snapshot to the driver, and
@@ -102,7 +102,7 @@ fn a_snapshot_replaces_entries_that_are_not_written_yet(run: &mut World) -> Outc
     )
 }
 
-// graded: 2CA after 2CA.restore, chapter-2c.md#snapshots
+// graded: 2CA after 2CA.restore, chapter-2c.md#the-followers-four-cases
 /// A snapshot whose entries are all committed here changes nothing.
 ///
 /// It is a late message and must not return the state machine to an older state.
@@ -137,7 +137,7 @@ fn an_old_snapshot_changes_nothing(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2CA after 2CA.restore, chapter-2c.md#snapshots
+// graded: 2CA after 2CA.restore, chapter-2c.md#the-followers-four-cases
 /// A node acknowledges an ignored snapshot with its commit index.
 ///
 /// Otherwise, the leader assumes that the follower still needs the snapshot, and sends it forever.
@@ -161,7 +161,7 @@ fn an_ignored_snapshot_is_answered_with_the_commit_index(run: &mut World) -> Out
     Ok(())
 }
 
-// graded: 2CA after 2CA.restore, chapter-2c.md#snapshots
+// graded: 2CA after 2CA.restore, chapter-2c.md#the-followers-four-cases
 /// If the log has the last entry of a snapshot, it keeps all later entries (figure 13, rule 6).
 ///
 /// They may have been acknowledged.
@@ -199,7 +199,7 @@ fn a_snapshot_that_matches_the_log_keeps_later_entries(run: &mut World) -> Outco
     )
 }
 
-// graded: 2CA after 2CA.restore, chapter-2c.md#snapshots, since 0.1.13
+// graded: 2CA after 2CA.restore, chapter-2c.md#the-followers-four-cases, since 0.1.13
 /// The answer to a snapshot acknowledges no uncommitted entry after that snapshot.
 ///
 /// The log keeps such entries if it has the snapshot's last one, but they may be another leader's.
@@ -254,7 +254,7 @@ fn a_snapshot_restarts_the_election_timer(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#the-followers-four-cases
 /// After a snapshot, the members of the group are those in the snapshot (section 7).
 ///
 /// Earlier membership changes may have been compacted. From then on, only these members vote.
@@ -293,7 +293,7 @@ fn a_snapshot_brings_its_configuration(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#the-followers-four-cases
 /// A node acknowledges a snapshot only after the snapshot is durable.
 ///
 /// The acknowledgement promises that the node has all entries up to the snapshot's index.
@@ -327,7 +327,7 @@ fn a_snapshot_is_durable_before_it_is_acknowledged(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#the-followers-four-cases
 /// A snapshot that arrives twice is installed once.
 ///
 /// Networks duplicate messages. The second one is handled like any old snapshot.
@@ -389,7 +389,7 @@ fn replication_continues_after_a_snapshot(run: &mut World) -> Outcome {
     })
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2ab.md#the-log, since 0.1.13
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#the-followers-four-cases, since 0.1.13
 /// After a snapshot has replaced a longer log, new entries are not durable until they are written.
 ///
 /// The disk may still hold the old log's entries at their indexes.

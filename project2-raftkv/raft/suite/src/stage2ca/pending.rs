@@ -140,7 +140,7 @@ fn the_newest_of_several_snapshots_is_installed(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2CA after 2CA.restore, chapter-2c.md#snapshots, since 0.1.16
+// graded: 2CA after 2CA.restore, chapter-2c.md#the-followers-four-cases, since 0.1.16
 /// A snapshot that does not list this node changes nothing, and is answered with the commit index.
 ///
 /// It was taken before the node joined. A later one will list it.
@@ -160,7 +160,7 @@ fn a_snapshot_without_this_node_is_only_answered(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#snapshots, since 0.1.4
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#the-followers-four-cases, since 0.1.4
 /// A learner installs the snapshots of its group.
 ///
 /// Hint: `voters` is only one of the lists of a `ConfState`.

@@ -9,7 +9,7 @@ use crate::harness::unit::bench::{INIT, must};
 
 holes::graded_tests!(Handoff);
 
-// graded: 2CB after 2CB.log_compact, since 0.1.12, chapter-2c.md#cutting-the-log
+// graded: 2CB after 2CB.log_compact, since 0.1.12, chapter-2b.md#disks
 /// A compaction of the log's file returns every error of the disk.
 ///
 /// Hint: the search for the first round to keep reads from the disk.
@@ -73,7 +73,7 @@ fn a_large_installation_takes_several_commits(run: &mut Tester<'_>) -> Outcome {
     Ok(())
 }
 
-// graded: 2CB after 2CB.snap_install, since 0.1.12, chapter-2c.md#installing
+// graded: 2CB after 2CB.snap_install, since 0.1.12, chapter-2b.md#disks
 /// An installation returns every error: of a damaged part, of a read, and of its last write.
 ///
 /// After `Ok`, the store acknowledges the snapshot and serves its data.
