@@ -121,7 +121,7 @@ fn a_refused_pre_vote_carries_the_voters_term(run: &mut World) -> Outcome {
     expect::some(&sent, "a refusal in term 5", why, |m| m.reject && m.term == 5).map(drop)
 }
 
-// graded: 2X after 2X.check_quorum, chapter-2x.md#prevote-and-checkquorum, since 0.1.4
+// graded: 2X after 2X.check_quorum, chapter-2x.md#checkquorum, since 0.1.4
 /// Answers of learners do not count for CheckQuorum.
 ///
 /// Hint: ask `Quorum::active`. `tick_leader` (stage 2AA) acts on the result.
@@ -139,7 +139,7 @@ fn learners_do_not_keep_a_leader_in_office(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2X after 2X.check_quorum, chapter-2x.md#leases, since 0.1.4
+// graded: 2X after 2X.check_quorum, chapter-2x.md#checkquorum, since 0.1.4
 /// With leases, a node grants no vote right after a restart.
 ///
 /// A lease may depend on a heartbeat that it answered before the restart.
@@ -177,7 +177,7 @@ fn a_late_answer_does_not_extend_a_lease(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2X after 2X.lease, chapter-2x.md#leases, since 0.1.4
+// graded: 2X after 2X.lease, chapter-2ab.md#reads, since 0.1.4
 /// Under a lease, the answer to a forwarded read goes to the node that forwarded it.
 ///
 /// Hint: `serve_read` (stage 2AB) passes `from` to `answer_read`.
