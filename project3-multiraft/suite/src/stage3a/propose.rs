@@ -263,7 +263,7 @@ fn a_group_grows_and_shrinks(run: &mut World) -> Outcome {
     expect_works(&mut net, 4, "n4 was added; of {n1 n3 n4}, n3 and n4 are up")
 }
 
-// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed
+// graded: 3A after 3A.propose, chapter-3a.md#who-may-campaign
 /// A new member gets the leader's snapshot if the log no longer has all entries, and then takes
 /// part like any other.
 ///

@@ -69,7 +69,7 @@ fn a_demoted_transferee_ends_the_transfer(run: &mut World) -> Outcome {
     expect_open(&mut node, why)
 }
 
-// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over, since 0.1.4
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-gives-up, since 0.1.4
 /// A leader that tells a member to campaign gives up its lease for exactly the rest of that
 /// leadership.
 ///

@@ -11,7 +11,7 @@ use crate::harness::scene::{expect_works, led_group, stranger};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 3X after 3X.auto_leave, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.auto_leave, chapter-3a.md#a-joint-change-is-proposed
 /// A leader leaves the joint configuration automatically, unless the change is of type `Explicit`.
 ///
 /// It proposes the end once, so the client need not ask again.
@@ -42,7 +42,7 @@ fn a_joint_configuration_ends_automatically(run: &mut World) -> Outcome {
     expect_changes(net.node(1)?, &[Change::Many(the_move())], why)
 }
 
-// graded: 3X after 3X.auto_leave, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.auto_leave, chapter-3a.md#a-joint-change-is-proposed
 /// A leader proposes leaving a joint configuration only after applying the entry that began it.
 ///
 /// Until then, this leader still counts majorities of the old half alone.
@@ -78,7 +78,7 @@ fn on_the_way<'l>(lab: &'l Lab<'l>, new: &[u64], old: &[u64], ids: &[u64]) -> Ou
     lab.net(ids.iter().map(setup).collect())
 }
 
-// graded: 3X after 3X.auto_leave, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.auto_leave, chapter-3a.md#a-joint-change-is-proposed
 /// A new leader ends the joint configuration that an earlier leader began.
 ///
 /// It proposes the end after it has applied an entry of its own term.
@@ -97,7 +97,7 @@ fn a_new_leader_ends_an_inherited_joint_configuration(run: &mut World) -> Outcom
     expect_works(&mut net, 4, why)
 }
 
-// graded: 3X after 3X.auto_leave, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.auto_leave, chapter-3a.md#a-joint-change-is-proposed
 /// A leader that is only in the old half hands over before the joint configuration ends.
 ///
 /// A voter of the old half can be elected in between. It must not propose leaving the joint

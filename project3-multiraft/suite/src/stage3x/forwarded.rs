@@ -13,7 +13,7 @@ use crate::harness::scene::{change_entry, forward, leader};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 3X after 3X.sift, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.sift, chapter-3a.md#a-joint-change-is-proposed
 /// A leader accepts a forwarded change of several members, and refuses another one while it is
 /// pending.
 ///
@@ -33,7 +33,7 @@ fn a_forwarded_joint_change_is_accepted(run: &mut World) -> Outcome {
     expect_changes(&mut node, &[Change::Many(the_move())], &why)
 }
 
-// graded: 3X after 3X.sift, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.sift, chapter-3a.md#a-joint-change-is-proposed
 /// Each forwarded change that is not allowed is replaced by an empty entry.
 ///
 /// So the other proposals in the message keep their positions. A second change in the same message
@@ -72,7 +72,7 @@ fn a_disallowed_joint_change_becomes_an_empty_entry(run: &mut World) -> Outcome 
     expect_changes(&mut node, &[], "n2 forwarded a change whose bytes do not decode")
 }
 
-// graded: 3X after 3X.sift, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.sift, chapter-3a.md#a-joint-change-is-proposed
 /// In a joint configuration, a leader accepts only the forwarded change that leaves it.
 ///
 /// Hint: forwarded changes need the same checks as changes proposed here.
@@ -95,7 +95,7 @@ fn a_joint_configuration_refuses_other_forwarded_changes(run: &mut World) -> Out
     expect_changes(&mut node, &[Change::Many(end)], why)
 }
 
-// graded: 3X after 3X.sift, chapter-3a.md#joint-consensus, since 0.1.4
+// graded: 3X after 3X.sift, chapter-3a.md#a-joint-change-is-proposed, since 0.1.4
 /// A forwarded change is pending until it is applied, even if the entries before it in its message
 /// are applied.
 ///
@@ -112,7 +112,7 @@ fn a_forwarded_change_is_pending_at_its_own_index(run: &mut World) -> Outcome {
     expect_changes(&mut node, &[Change::Many(the_move())], why)
 }
 
-// graded: 3X after 3X.sift, chapter-3a.md#joint-consensus, since 0.1.4
+// graded: 3X after 3X.sift, chapter-3a.md#a-joint-change-is-proposed, since 0.1.4
 /// A leader does not accept a forwarded change that takes away its own vote.
 ///
 /// Another voter must take over first.

@@ -60,7 +60,7 @@ fn a_group_moves_in_one_change(run: &mut World) -> Outcome {
     expect_works(&mut net, 5, &format!("{why}; n2 and n3 are gone, n1 is cut off"))
 }
 
-// graded: 3X after 3X.propose, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.propose, chapter-3a.md#a-joint-change-is-proposed
 /// While a change is not applied, or its joint configuration has not ended, no other change enters
 /// the log.
 ///
@@ -95,7 +95,7 @@ fn the_next_change_waits_for_the_end(run: &mut World) -> Outcome {
     net.expect_members(1, &[1, 4, 5, 6], &[], why)
 }
 
-// graded: 3X after 3X.propose, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.propose, chapter-3a.md#a-joint-change-is-proposed
 /// A leader without a joint configuration never proposes to leave one.
 ///
 /// Hint: do not propose a change that `conf::changed` refuses.
@@ -138,7 +138,7 @@ fn both_halves_survive_a_crash(run: &mut World) -> Outcome {
     net.expect_members(4, &[1, 4, 5], &[], "then the group left the old half")
 }
 
-// graded: 3X after 3X.propose, chapter-3a.md#joint-consensus, since 0.1.4
+// graded: 3X after 3X.propose, chapter-3a.md#a-joint-change-is-proposed, since 0.1.4
 /// A leader appends no change while it transfers leadership.
 ///
 /// The transferee must be able to catch up with the log.
@@ -158,7 +158,7 @@ fn no_joint_change_is_proposed_during_a_transfer(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3X after 3X.propose, chapter-3a.md#joint-consensus, since 0.1.4
+// graded: 3X after 3X.propose, chapter-3a.md#a-joint-change-is-proposed, since 0.1.4
 /// A leader accepts no change while the last one is committed but not applied.
 ///
 /// The leader would check the new change against the old members.
