@@ -317,7 +317,7 @@ fn a_region_error_goes_into_its_field(run: &mut World) -> Outcome {
     misplaced(&mut kv, RawCasRequest::default())
 }
 
-// graded: 1 after 1.raw_scan, chapter-1.md#the-error-contract
+// graded: 1 after 1.raw_scan, chapter-1.md#the-raw-handlers
 /// Each call passes the request's context to the storage.
 ///
 /// The context names the region that the client expects. The storage of project 1 ignores it. The

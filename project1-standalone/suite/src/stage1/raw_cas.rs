@@ -177,7 +177,7 @@ fn an_atomic_delete_does_not_interleave_with_a_swap(run: &mut World) -> Outcome 
     race(run, Cf::Default, "RawDelete", &delete)
 }
 
-// graded: 1 after 1.write, chapter-1.md#compare-and-swap
+// graded: 1 after 1.write, chapter-1.md#what-a-latch-protects
 /// A write that was computed from a read is refused if the storage's term has changed.
 ///
 /// The handler copies the reader's term into the context of its write, and the storage compares it.

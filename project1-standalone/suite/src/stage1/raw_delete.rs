@@ -36,7 +36,7 @@ fn expect_present(kv: &mut Kv, cf: Cf, key: &[u8], present: bool) -> Outcome {
     ))
 }
 
-// graded: 1 after 1.raw_delete, chapter-1.md#the-raw-handlers
+// graded: 1 after 1.raw_delete, chapter-1.md#puts-and-deletes
 /// When a delete is answered, the key is no longer in the storage.
 ///
 /// The storage has the key under its engine key, `keys::raw_key`.
@@ -50,7 +50,7 @@ fn a_deleted_key_is_gone(run: &mut World) -> Outcome {
     expect_present(&mut kv, Cf::Default, b"", false)
 }
 
-// graded: 1 after 1.raw_delete, chapter-1.md#the-raw-handlers
+// graded: 1 after 1.raw_delete, chapter-1.md#puts-and-deletes
 /// A delete removes exactly one key of one column family.
 fn a_delete_leaves_other_keys_and_families(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
@@ -68,7 +68,7 @@ fn a_delete_leaves_other_keys_and_families(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 1 after 1.raw_delete, chapter-1.md#the-raw-handlers
+// graded: 1 after 1.raw_delete, chapter-1.md#puts-and-deletes
 /// A delete of an absent key is answered like any other delete.
 ///
 /// Clients repeat a delete when they got no answer, so the key may already be gone.
@@ -80,7 +80,7 @@ fn a_delete_of_an_absent_key_is_answered(run: &mut World) -> Outcome {
     delete(&mut kv, "default", b"k")
 }
 
-// graded: 1 after 1.raw_delete, chapter-1.md#the-raw-handlers
+// graded: 1 after 1.raw_delete, chapter-1.md#puts-and-deletes
 /// After a delete, a get of the key answers `not_found`.
 fn a_get_after_a_delete_finds_nothing(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;

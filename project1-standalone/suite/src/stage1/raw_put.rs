@@ -46,7 +46,7 @@ fn expect_stored(kv: &mut Kv, cf: Cf, key: &[u8], expected: Option<Vec<u8>>) -> 
     ))
 }
 
-// graded: 1 after 1.raw_put, chapter-1.md#the-raw-handlers
+// graded: 1 after 1.raw_put, chapter-1.md#puts-and-deletes
 /// An acknowledged put is in the storage.
 ///
 /// The storage has the value and its expiry (`stored_value`) under the engine key
@@ -61,7 +61,7 @@ fn a_put_is_stored(run: &mut World) -> Outcome {
     expect_stored(&mut kv, Cf::Default, b"", Some(raw_value(b"", 0)))
 }
 
-// graded: 1 after 1.raw_put, chapter-1.md#the-raw-handlers
+// graded: 1 after 1.raw_put, chapter-1.md#puts-and-deletes
 /// A put of a present key replaces its value, and leaves all other keys unchanged.
 fn a_put_replaces(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
@@ -71,7 +71,7 @@ fn a_put_replaces(run: &mut World) -> Outcome {
     expect_stored(&mut kv, Cf::Default, b"kk", Some(raw_value(b"old", 0)))
 }
 
-// graded: 1 after 1.raw_put, chapter-1.md#the-raw-handlers
+// graded: 1 after 1.raw_put, chapter-1.md#puts-and-deletes
 /// A put writes to the column family that it names, and to no other.
 fn a_put_goes_to_its_column_family(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;
@@ -97,7 +97,7 @@ fn an_expiry_is_stored_as_a_point_in_time(run: &mut World) -> Outcome {
     expect_stored(&mut kv, Cf::Default, b"far", Some(raw_value(b"v", u64::MAX)))
 }
 
-// graded: 1 after 1.raw_put, seeds 4, chapter-1.md#the-raw-handlers
+// graded: 1 after 1.raw_put, seeds 4, chapter-1.md#puts-and-deletes
 /// A get returns exactly the value that the last put stored, for any key and any bytes.
 fn a_get_after_a_put_returns_it(run: &mut World) -> Outcome {
     let mut kv = Kv::in_memory(run)?;

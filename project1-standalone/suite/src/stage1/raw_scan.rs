@@ -181,7 +181,7 @@ fn keys_only_leaves_the_values_out(run: &mut World) -> Outcome {
     check(&mut kv, &map, RawScanRequest { key_only: true, ..ask(b"", b"", 4) })
 }
 
-// graded: 1 after 1.raw_scan, chapter-1.md#expiry
+// graded: 1 after 1.raw_scan, chapter-1.md#scans
 /// A scan does not return an expired pair, and does not count it towards the limit.
 ///
 /// Hint: count the pairs that you return, not the pairs that you see.

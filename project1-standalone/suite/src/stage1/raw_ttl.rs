@@ -47,7 +47,7 @@ fn a_ttl_counts_down_and_ends(run: &mut World) -> Outcome {
     expect_ttl(&mut kv, b"k", Some(0))
 }
 
-// graded: 1 after 1.write, chapter-1.md#expiry
+// graded: 1 after 1.write, chapter-1.md#batches-and-ranges
 /// RawBatchPut accepts one ttl per pair, one ttl for all pairs, or none.
 fn each_pair_of_a_batch_has_its_own_ttl(run: &mut World) -> Outcome {
     let mut kv = Kv::on_disk(run)?;

@@ -31,7 +31,7 @@ fn delete(cf: Cf, key: &[u8]) -> Change {
     Change::Delete(cf, key.to_vec())
 }
 
-// graded: 1 after 1.read, chapter-1.md#storage
+// graded: 1 after 1.read, chapter-1.md#readers
 /// A new store is empty: no key has a value, and a cursor finds no pair, in any column family.
 ///
 /// Hint: a reader is a snapshot of the engine (`Engine::snapshot`) in an `EngineReader`.
@@ -152,7 +152,7 @@ fn delete_range_includes_its_start_and_excludes_its_end(run: &mut World) -> Outc
     expect_value(&mut kv, Cf::Lock, b"b", Some(b"v"), "the range was of another column family")
 }
 
-// graded: 1 after 1.write, chapter-1.md#storage
+// graded: 1 after 1.write, chapter-1.md#readers
 /// A column family is a separate key space.
 ///
 /// The same key can have a different value in each column family. Deleting it in one does not
@@ -171,7 +171,7 @@ fn column_families_are_separate(run: &mut World) -> Outcome {
     expect_value(&mut kv, Cf::Write, b"k", Some(values[2]), "it was deleted in another family")
 }
 
-// graded: 1 after 1.write, chapter-1.md#storage
+// graded: 1 after 1.write, chapter-1.md#readers
 /// A reader always shows the data at the moment when it was opened.
 ///
 /// Writes that come later do not change its answers. Otherwise a scan could see half of a batch.
