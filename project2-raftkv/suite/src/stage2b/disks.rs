@@ -50,7 +50,7 @@ fn one_slow_disk_does_not_delay_writes(run: &mut Run<'_, Cluster>) -> Outcome {
     world.finish()
 }
 
-// graded: 2B after 2B.round, chapter-2b.md#disks
+// graded: 2B after 2B.round, chapter-2b.md#proposals
 /// A write that only the leader's disk has is not acknowledged.
 ///
 /// The leader is cut off from its followers, and then its power fails. Its own copy is not a

@@ -39,7 +39,7 @@ fn a_write_is_appended_to_the_leaders_log(run: &mut Tester<'_>) -> Outcome {
     Ok(())
 }
 
-// graded: 2B after 2B.propose, chapter-2b.md#the-fate-of-a-proposal
+// graded: 2B after 2B.propose, chapter-2b.md#proposals
 /// A write is not answered when the leader has only appended it.
 ///
 /// Another leader may still replace the entry. The client must wait until it is applied.
