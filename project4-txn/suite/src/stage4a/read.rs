@@ -162,7 +162,7 @@ fn a_deleted_key_has_no_value_until_it_is_written_again(run: &mut World) -> Outc
     Ok(())
 }
 
-// graded: 4A after 4A.get_value, chapter-4a.md#values
+// graded: 4A after 4A.get_value, chapter-4a.md#the-naive-version-that-fails
 /// The record of a rollback does not change what readers see.
 ///
 /// It says that a transaction did *not* happen, so a reader continues with the record below it. A

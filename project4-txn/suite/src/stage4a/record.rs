@@ -69,7 +69,7 @@ fn a_lock_record_is_the_commit_of_its_transaction(run: &mut World) -> Outcome {
     expect(&mut store, b"k", Question::Record(20), &record(25, &write), why)
 }
 
-// graded: 4A after 4A.find_record, chapter-4a.md#what-is-on-record
+// graded: 4A after 4A.find_record, chapter-4a.md#overlapped-rollbacks
 /// A rollback is found even if another transaction has committed at the same timestamp.
 ///
 /// Two records cannot have the same key and timestamp. If transaction 50 is rolled back on a key
@@ -128,7 +128,7 @@ fn the_newest_commit_is_not_a_rollback(run: &mut World) -> Outcome {
     expect(&mut store, b"k", question, &right, "above it, there are only rollbacks")
 }
 
-// graded: 4A after 4A.find_record, since 0.1.4, chapter-4a.md#what-is-on-record
+// graded: 4A after 4A.find_record, since 0.1.4, chapter-4a.md#overlapped-rollbacks
 /// The flag for an overlapped rollback applies only to the transaction that started at the record's
 /// commit timestamp.
 fn an_overlapped_rollback_belongs_to_one_transaction(run: &mut World) -> Outcome {
