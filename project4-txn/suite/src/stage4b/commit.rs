@@ -95,7 +95,7 @@ fn a_key_may_be_named_twice(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a commit of k and k", &[committed(b"k", 10, 15, b"v")])
 }
 
-// graded: 4B after 4B.commit, chapter-4b.md#late-and-double
+// graded: 4B after 4B.commit, chapter-4b.md#late-commits
 /// A repeated commit succeeds and changes nothing.
 ///
 /// The answer to a commit can be lost, and then the client sends the commit again. If it were
@@ -120,7 +120,7 @@ fn a_commit_that_comes_twice_is_done_once(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4B after 4B.commit, chapter-4b.md#late-and-double
+// graded: 4B after 4B.commit, chapter-4b.md#late-commits
 /// A commit fails if its transaction was rolled back.
 ///
 /// Another client may have rolled it back. The owner must learn that nothing was written.
@@ -142,7 +142,7 @@ fn a_commit_leaves_the_lock_of_another_transaction(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a refused commit", &there)
 }
 
-// graded: 4B after 4B.commit, chapter-4b.md#late-and-double
+// graded: 4B after 4B.commit, chapter-4b.md#late-commits
 /// A commit fails if its transaction has neither a prewritten lock nor a record on the key.
 ///
 /// There is nothing to commit, so success would be a false answer. A pessimistic lock is not
@@ -161,7 +161,7 @@ fn a_commit_without_a_prewrite_fails(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a refused commit", &there)
 }
 
-// graded: 4B after 4B.commit, chapter-4b.md#late-and-double, since 0.1.11
+// graded: 4B after 4B.commit, chapter-4b.md#late-commits, since 0.1.11
 /// A commit finishes all its keys, even if some are committed already.
 ///
 /// A reader that meets a lock commits that one key. The owner's request for all keys comes later.
@@ -186,7 +186,7 @@ fn a_commit_of_several_keys_is_atomic(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a refused commit", &there)
 }
 
-// graded: 4B after 4B.commit, chapter-4b.md#commit
+// graded: 4B after 4B.commit, chapter-4b.md#promises-and-overlaps
 /// A commit below its lock's `min_commit_ts` is refused.
 ///
 /// The `min_commit_ts` is a promise to readers: those below it may already have ignored the lock.
@@ -225,7 +225,7 @@ fn a_commit_is_after_its_start(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after refused commits", &[locked(b"k", b"k", 10, b"v")])
 }
 
-// graded: 4B after 4B.commit, chapter-4b.md#commit
+// graded: 4B after 4B.commit, chapter-4b.md#promises-and-overlaps
 /// A commit record that replaces a rollback record has a flag for the rollback.
 ///
 /// Transaction 20 was rolled back on this key, and transaction 10 commits at exactly 20. Both

@@ -88,7 +88,7 @@ fn a_command_without_changes_does_not_write(run: &mut World) -> Outcome {
     }
 }
 
-// graded: 4B after 4B.execute, since 0.1.4, chapter-4b.md#pessimistic-transactions
+// graded: 4B after 4B.execute, since 0.1.4, chapter-4b.md#waking
 /// A command wakes the waiting requests of every lock that it changes.
 ///
 /// Hint: which keys does `execute` pass to `wake`?
@@ -113,7 +113,7 @@ fn every_changed_lock_wakes_its_waiters(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4B after 4B.prewrite, since 0.1.4, chapter-4b.md#commits-without-the-oracle
+// graded: 4B after 4B.prewrite, since 0.1.4, chapter-4b.md#waking
 /// `execute` calls `wake` only after a successful write, because `wake` removes memory locks.
 ///
 /// A write with an unknown outcome may still take effect. Until then, only the lock in memory keeps
@@ -129,7 +129,7 @@ fn a_write_with_an_unknown_outcome_keeps_its_memory_locks(run: &mut World) -> Ou
     if seen == right { Ok(()) } else { Err(wrong(what, right, seen)) }
 }
 
-// graded: 4B after 4B.prewrite, since 0.1.4, chapter-4b.md#commits-without-the-oracle
+// graded: 4B after 4B.prewrite, since 0.1.4, chapter-4b.md#waking
 /// Every key of an async prewrite stays locked in memory until its lock is in the storage.
 ///
 /// A read in between must find one of the two locks. Otherwise the transaction may commit in a

@@ -154,7 +154,7 @@ fn a_lock_blocks_the_read_of_a_key_without_a_value(run: &mut World) -> Outcome {
     expect(&mut store, &get(b"k", 300), &right, "it is deleted, but 200 may set it again")
 }
 
-// graded: 4B after 4B.blocks, chapter-4b.md#reading
+// graded: 4B after 4B.blocks, chapter-4b.md#locks-that-do-not-block
 /// A read ignores a lock that cannot become a version in its snapshot.
 ///
 /// There are three cases. Some locks change nothing (kind Lock, and pessimistic ones). Some will
@@ -181,7 +181,7 @@ fn an_irrelevant_lock_does_not_block_a_read(run: &mut World) -> Outcome {
     expect(&mut store, &knowing, &Right::Value(b"v"), "the client has already checked 60")
 }
 
-// graded: 4B after 4B.blocks, since 0.1.1, chapter-4b.md#reading
+// graded: 4B after 4B.blocks, since 0.1.1, chapter-4b.md#more-reads
 /// A read returns the value in a lock if the client knows that its owner is committed.
 ///
 /// The client has checked the status at the primary, and names the owner in `committed_locks`. So
@@ -214,7 +214,7 @@ fn a_lock_of_a_committed_transaction_has_the_value(run: &mut World) -> Outcome {
     expect(&mut store, &knowing(b"k", 59, 60), &Right::Value(b"old"), why)
 }
 
-// graded: 4B after 4B.blocks, since 0.1.1, chapter-4b.md#reading
+// graded: 4B after 4B.blocks, since 0.1.1, chapter-4b.md#more-reads
 /// A `KvGet` at the largest timestamp ignores the lock on a primary.
 ///
 /// Such a read asks for the newest committed version. As long as the primary is locked, its
@@ -234,7 +234,7 @@ fn a_read_of_the_newest_version_ignores_a_primary_lock(run: &mut World) -> Outco
     expect(&mut store, &get(b"k", u64::MAX), &Right::LockedBy(60), why)
 }
 
-// graded: 4B after 4B.blocks, chapter-4b.md#reading
+// graded: 4B after 4B.blocks, chapter-4b.md#more-reads
 /// `KvBatchGet` omits absent keys, and returns an error in the pair of a locked key.
 fn a_batch_get_leaves_absent_keys_out(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;

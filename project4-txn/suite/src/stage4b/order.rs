@@ -15,7 +15,7 @@ holes::graded_tests!(Txn);
 /// The number of races per run. Each race has a different order.
 const RACES: usize = 12;
 
-// graded: 4B after 4B.prewrite, seeds 4, chapter-4b.md#latches
+// graded: 4B after 4B.prewrite, seeds 4, chapter-4b.md#the-naive-version-that-fails
 /// If several transactions prewrite a key at the same instant, exactly one succeeds.
 ///
 /// If the reader is opened before the latches are held, or if there are no latches, two commands

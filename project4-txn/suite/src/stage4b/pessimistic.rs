@@ -228,7 +228,7 @@ fn a_pessimistic_prewrite_replaces_the_lock(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite, since 0.1.11
+// graded: 4B after 4B.prewrite, chapter-4b.md#replacing-a-lock, since 0.1.11
 /// A new lock has the larger `min_commit_ts` of the request and of the lock that it replaces, and
 /// keeps that lock's `rollback_ts`.
 ///
@@ -250,7 +250,7 @@ fn a_prewrite_keeps_the_promises_of_its_lock(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4B after 4B.prewrite, chapter-4b.md#late-and-double
+// graded: 4B after 4B.prewrite, chapter-4b.md#replacing-a-lock
 /// A prewrite counts as repeated only if the existing lock holds a value.
 ///
 /// A client can ask a prewrite to check a key for newer commits although the transaction has locked
@@ -310,7 +310,7 @@ fn a_pessimistic_rollback_leaves_no_record(run: &mut World) -> Outcome {
     expect_ok("a new lock on the key", &store.call(&lock(10, 22, &[b"k"]))?.errors)
 }
 
-// graded: 4B after 4B.execute, chapter-4b.md#pessimistic-transactions
+// graded: 4B after 4B.execute, chapter-4b.md#prewrite
 /// A heartbeat extends the time to live of the primary's lock and never shortens it.
 ///
 /// Without a lock, it returns an error.

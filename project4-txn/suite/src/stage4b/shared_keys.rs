@@ -140,7 +140,7 @@ fn a_repeated_prewrite_keeps_later_changes_of_its_lock(run: &mut World) -> Outco
     answers(&mut store, &[Row::Lock(b"k".to_vec(), lock)], &secondary(10), "no error")
 }
 
-// graded: 4B after 4B.commit, since 0.1.4, chapter-4b.md#late-and-double
+// graded: 4B after 4B.commit, since 0.1.4, chapter-4b.md#late-commits
 /// A commit returns the timestamp of the transaction's commit record.
 ///
 /// A retry and its first request may name different timestamps. The client commits its other keys
@@ -154,7 +154,7 @@ fn a_commit_returns_the_timestamp_of_its_record(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after both commits", &[committed(b"k", 10, 15, b"v")])
 }
 
-// graded: 4B after 4B.commit, since 0.1.4, chapter-4b.md#late-and-double
+// graded: 4B after 4B.commit, since 0.1.4, chapter-4b.md#late-commits
 /// Newer records and locks of other transactions do not change the answer to a repeated commit.
 ///
 /// Hint: check the owner of a lock before its other fields. The transaction's record need not be
@@ -176,7 +176,7 @@ fn a_repeated_commit_ignores_later_transactions(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4B after 4B.commit, since 0.1.4, chapter-4b.md#commit
+// graded: 4B after 4B.commit, since 0.1.4, chapter-4b.md#promises-and-overlaps
 /// A commit record has the flag for a rollback if and only if there is one at exactly `commit_ts`.
 ///
 /// A wrong flag makes a healthy transaction count as rolled back.
