@@ -23,7 +23,7 @@ fn in_each_state(run: &mut World, request: &impl Responds) -> Outcome {
         .try_for_each(|rows| expect_read_errors(&mut store, rows, request))
 }
 
-// graded: 4C after 4C.scan, since 0.1.12, chapter-4c.md#scans
+// graded: 4C after 4C.scan, since 0.1.12, chapter-4c.md#read-errors
 /// A scan fails if it cannot read one of its rows. It neither ends there nor skips the key.
 ///
 /// Hint: every move of a cursor returns a `Result`.
@@ -42,7 +42,7 @@ fn a_scan_passes_on_read_errors(run: &mut World) -> Outcome {
     expect_read_errors(&mut store, &rows, &request)
 }
 
-// graded: 4C after 4C.rollback, since 0.1.12, chapter-4c.md#rollback
+// graded: 4C after 4C.rollback, since 0.1.12, chapter-4c.md#read-errors
 /// A rollback fails if it cannot read a lock or a record of its key.
 ///
 /// The record may be the transaction's commit.
@@ -50,7 +50,7 @@ fn a_rollback_passes_on_read_errors(run: &mut World) -> Outcome {
     in_each_state(run, &rollback(20, &[b"apple"]))
 }
 
-// graded: 4C after 4C.check_txn_status, since 0.1.12, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, since 0.1.12, chapter-4c.md#read-errors
 /// A status check fails if it cannot read a lock or a record of the primary.
 ///
 /// Otherwise it would roll back a transaction that is alive or committed.
@@ -58,7 +58,7 @@ fn a_status_check_passes_on_read_errors(run: &mut World) -> Outcome {
     [ms(1), ms(9_000)].into_iter().try_for_each(|now| in_each_state(run, &check(b"apple", 20, now)))
 }
 
-// graded: 4C after 4C.resolve_lock, since 0.1.12, chapter-4c.md#resolving
+// graded: 4C after 4C.resolve_lock, since 0.1.12, chapter-4c.md#read-errors
 /// A resolve fails if it cannot read a lock or a record of one of its keys.
 ///
 /// Hint: only a lock that is gone is skipped.

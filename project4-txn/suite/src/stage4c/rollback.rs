@@ -153,7 +153,7 @@ fn a_key_may_be_named_twice(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a rollback of k, j and k", &right)
 }
 
-// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+// graded: 4C after 4C.rollback, chapter-4c.md#the-naive-version-that-fails
 /// A prewrite that arrives after the rollback of its transaction fails.
 ///
 /// This is the purpose of the rollback record. It must also work if other transactions were rolled
@@ -202,7 +202,7 @@ fn a_rollback_hides_no_commit(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after two rollbacks", &right)
 }
 
-// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+// graded: 4C after 4C.rollback, chapter-4c.md#rollbacks-that-overlap
 /// A rollback does not overwrite a commit record that has the same timestamp.
 ///
 /// The record of a rollback is at the `start_ts` of its transaction. Another transaction may have
@@ -227,7 +227,7 @@ fn a_rollback_does_not_overwrite_a_commit(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4C after 4C.rollback, chapter-4c.md#rollback
+// graded: 4C after 4C.rollback, chapter-4c.md#rollbacks-that-overlap
 /// A rollback stays recorded if an async-commit lock later commits at the rollback's timestamp.
 ///
 /// The commit would replace the rollback's record. With the timestamp in the lock, the commit
@@ -288,7 +288,7 @@ fn either_a_commit_or_a_racing_rollback_wins(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4C after 4C.async_fate, chapter-4c.md#rollback
+// graded: 4C after 4C.async_fate, chapter-4c.md#given-code-around-your-holes
 /// `KvCleanup` never rolls back a live transaction.
 ///
 /// Older clients send this request for a primary key. With a `current_ts` of 0, every lock counts

@@ -242,7 +242,7 @@ fn a_scan_continues_after_a_key_without_records(run: &mut World) -> Outcome {
     expect(&mut store, &scan(b"", 9, 30), &["b=v"], "a has only a lock of 40")
 }
 
-// graded: 4C after 4C.scan, chapter-4c.md#scans
+// graded: 4C after 4C.scan, chapter-4c.md#given-code-around-your-holes
 /// A scan with `key_only` returns the same keys without their values.
 fn keys_only_leaves_the_values_out(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
@@ -317,7 +317,7 @@ fn a_scan_ignores_the_same_locks_as_a_read(run: &mut World) -> Outcome {
     expect(&mut store, &request, &["k=old"], "20 is in the client's resolved_locks")
 }
 
-// graded: 4C after 4C.scan, since 0.1.1, chapter-4c.md#scans
+// graded: 4C after 4C.scan, since 0.1.1, chapter-4c.md#given-code-around-your-holes
 /// A scan returns the value in a lock if the client knows that its owner is committed.
 ///
 /// The client names such transactions in `committed_locks`. If the lock deletes its key, the key is

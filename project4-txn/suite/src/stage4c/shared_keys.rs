@@ -34,7 +34,7 @@ fn keeps_the_commit(store: &mut Store, call: &Call, has_lock: bool) -> Outcome {
     Ok(())
 }
 
-// graded: 4C after 4C.rollback, since 0.1.4, chapter-4c.md#rollback
+// graded: 4C after 4C.rollback, since 0.1.4, chapter-4c.md#rollbacks-that-overlap
 /// Every rollback keeps a commit at its `start_ts`, whatever the kind of that commit is.
 ///
 /// This also holds if the transaction has a lock, or if the commit is not the newest record.
@@ -71,7 +71,7 @@ fn a_rollback_removes_its_own_async_lock(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a rollback of 10", &[rolled_back(b"k", 10)])
 }
 
-// graded: 4C after 4C.rollback, since 0.1.4, chapter-4c.md#rollback
+// graded: 4C after 4C.rollback, since 0.1.4, chapter-4c.md#rollbacks-that-overlap
 /// A rollback writes its record even if it is also noted in another transaction's lock.
 ///
 /// That transaction may commit at another timestamp. The note then disappears with its lock.
@@ -84,7 +84,7 @@ fn a_rollback_outlasts_the_async_lock_of_another_transaction(run: &mut World) ->
     expect_rows(&mut store, what, &[committed(b"k", 10, 15, b"v"), rolled_back(b"k", 20)])
 }
 
-// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#rollbacks-that-overlap
 /// A status check that rolls back a transaction keeps a commit at its `start_ts`.
 ///
 /// Hint: `put_rollback` handles this case.
@@ -95,7 +95,7 @@ fn a_status_check_keeps_an_overlapped_commit(run: &mut World) -> Outcome {
     keeps_the_commit(&mut store, &call, true)
 }
 
-// graded: 4C after 4C.resolve_lock, since 0.1.4, chapter-4c.md#resolving
+// graded: 4C after 4C.resolve_lock, since 0.1.4, chapter-4c.md#rollbacks-that-overlap
 /// A resolve keeps both a commit and a rollback that have the same timestamp.
 ///
 /// Hint: `commit_key` and `rollback_key` handle this case.

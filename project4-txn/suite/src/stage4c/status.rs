@@ -210,7 +210,7 @@ fn a_missing_transaction_is_rolled_back_permanently(run: &mut World) -> Outcome 
     Ok(())
 }
 
-// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#a-missing-primary
 /// Without `rollback_if_not_exist`, a transaction counts as alive for 3 s after its start.
 ///
 /// Official clients prewrite in parallel, so a reader may find a secondary lock before the primary
@@ -228,7 +228,7 @@ fn a_recent_missing_transaction_counts_as_alive(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after the status check", &[rolled_back(b"k", START)])
 }
 
-// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#special-locks
 /// The status of a live async-commit transaction contains its secondary keys.
 ///
 /// The transaction may already be committed. This depends on the locks on these keys. A caller that
@@ -257,7 +257,7 @@ fn an_async_transaction_names_its_other_keys(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after the status check", &[rolled_back(b"k", START)])
 }
 
-// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#special-locks
 /// A check that resolves only a pessimistic lock writes no rollback record.
 ///
 /// A pessimistic lock holds no value yet. With `resolving_pessimistic_lock`, an expired lock is
@@ -281,7 +281,7 @@ fn a_pessimistic_lock_is_removed_without_a_record(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after the status check", &[rolled_back(b"k", START)])
 }
 
-// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#special-locks
 /// A reader can push the `min_commit_ts` of a live lock above its own timestamp.
 ///
 /// The reader may then ignore the lock. Only a lock with a `min_commit_ts` can be pushed, because
@@ -308,7 +308,7 @@ fn a_reader_can_push_min_commit_ts(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4C after 4C.check_txn_status, since 0.1.1, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, since 0.1.1, chapter-4c.md#given-code-around-your-holes
 /// The action is `MinCommitTSPushed` whenever the caller may ignore the lock.
 ///
 /// The caller may do so if the lock's `min_commit_ts` is already above the caller's timestamp. So
@@ -342,7 +342,7 @@ fn a_reader_learns_that_it_may_ignore_the_lock(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4C after 4C.check_txn_status, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, chapter-4c.md#special-locks
 /// With `verify_is_primary`, a check of a secondary key fails and changes nothing.
 ///
 /// If the lock names another primary, the caller has checked the wrong key. The answer is
@@ -365,7 +365,7 @@ fn a_primary_mismatch_is_reported(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after the status check", &[there])
 }
 
-// graded: 4C after 4C.check_txn_status, since 0.1.1, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, since 0.1.1, chapter-4c.md#given-code-around-your-holes
 /// A pessimistic lock that names another primary is removed, and does not decide the status.
 ///
 /// A pessimistic transaction can change its primary until it prewrites. The caller has found a
@@ -398,7 +398,7 @@ fn an_outdated_pessimistic_lock_decides_nothing(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after the status check", &[outdated])
 }
 
-// graded: 4C after 4C.rollback, chapter-4c.md#status
+// graded: 4C after 4C.rollback, chapter-4c.md#async-commit
 /// `KvCheckSecondaryLocks` returns all locks, or a commit timestamp, or makes a commit impossible.
 ///
 /// If all keys are locked, the answer has their locks. If one key is committed, it has the commit

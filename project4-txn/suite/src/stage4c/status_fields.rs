@@ -61,7 +61,7 @@ fn extreme_times_do_not_expire_a_lock(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#special-locks
 /// A status check pushes `min_commit_ts` just above `caller_start_ts`, not above `current_ts`.
 ///
 /// The caller reads at its start. A higher bound would refuse commits without a reason.
@@ -73,7 +73,7 @@ fn a_lock_is_pushed_above_the_start_of_the_caller(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a check by a reader at 20", &[primary(21, false)])
 }
 
-// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#special-locks
 /// An expired lock is rolled back, even if the caller could push it.
 fn an_expired_lock_is_not_pushed(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
@@ -82,7 +82,7 @@ fn an_expired_lock_is_not_pushed(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after the status check", &[rolled_back(b"k", 10)])
 }
 
-// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#special-locks
 /// A status check does not push an async-commit lock.
 ///
 /// Its client may already have computed the commit timestamp from the old `min_commit_ts`.
@@ -94,7 +94,7 @@ fn an_async_lock_is_not_pushed(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after a check by a reader at 20", &[primary(11, true)])
 }
 
-// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#special-locks
 /// Even with `force_sync_commit`, a lock is rolled back only after its time to live.
 fn force_sync_commit_leaves_a_live_lock(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
@@ -105,7 +105,7 @@ fn force_sync_commit_leaves_a_live_lock(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after the status check", &[primary(11, true)])
 }
 
-// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#special-locks
 /// An expired lock that is prewritten gets a rollback record, even with
 /// `resolving_pessimistic_lock`.
 ///
@@ -120,7 +120,7 @@ fn a_prewritten_primary_always_gets_a_rollback_record(run: &mut World) -> Outcom
     expect_rows(&mut store, "after the status check", &[rolled_back(b"k", 10)])
 }
 
-// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status
+// graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#a-missing-primary
 /// With `rollback_if_not_exist`, even a young transaction without a lock is rolled back.
 fn rollback_if_not_exist_does_not_wait(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
