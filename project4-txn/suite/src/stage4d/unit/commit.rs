@@ -34,7 +34,7 @@ fn yes(commit: &CommitRequest) -> CommitResponse {
     CommitResponse { commit_version: commit.commit_version, ..Default::default() }
 }
 
-// graded: 4D after 4D.commit, chapter-4d.md#phase-two
+// graded: 4D after 4D.commit, chapter-4d.md#the-naive-version-that-fails
 /// The client commits the primary first, and sends no other commit until the primary's is answered.
 ///
 /// The client sends this commit when all keys are locked, at a timestamp that it got after the last
@@ -123,7 +123,7 @@ fn a_secondary_is_committed_despite_region_errors(run: &mut World) -> Verdict {
     Ok(())
 }
 
-// graded: 4D after 4D.commit, chapter-4d.md#phase-two
+// graded: 4D after 4D.commit, chapter-4d.md#pushed-and-unsure
 /// After a `commit_ts_expired` error, the client commits the primary at a new, higher timestamp.
 ///
 /// The store has promised a reader that the transaction commits only after the read.

@@ -169,7 +169,7 @@ fn the_commit_timestamp_comes_after_all_locks(run: &mut World) -> Verdict {
 
 pub(super) const ONE_PC: Settings = Settings { one_pc: true, ..SETTINGS };
 
-// graded: 4D after 4D.prewrite, chapter-4d.md#phase-one
+// graded: 4D after 4D.prewrite, chapter-4d.md#one-phase
 /// The client asks for a one-phase commit only if all keys of the transaction are in one request.
 ///
 /// With `try_one_pc`, the store writes commit records instead of locks. So the request must never
@@ -196,7 +196,7 @@ fn one_phase_commit_needs_all_keys_in_one_request(run: &mut World) -> Verdict {
     Ok(())
 }
 
-// graded: 4D after 4D.prewrite, chapter-4d.md#phase-one
+// graded: 4D after 4D.prewrite, chapter-4d.md#one-phase
 /// A one-phase commit ends the transaction: the client sends no commit request.
 ///
 /// The response contains the commit timestamp. The store has already committed all keys.
@@ -268,7 +268,7 @@ fn phase_two_waits_for_a_blocked_prewrite(run: &mut World) -> Verdict {
     Err(wrong(what, "no request for a commit timestamp", "the oracle was asked"))
 }
 
-// graded: 4D after 4D.prewrite, since 0.1.4, chapter-4d.md#phase-one
+// graded: 4D after 4D.prewrite, since 0.1.4, chapter-4d.md#one-phase
 /// Without a `one_pc_commit_ts` in the response, a one-phase commit continues with phase two.
 ///
 /// `try_one_pc` is only a request. The store may write ordinary locks instead.

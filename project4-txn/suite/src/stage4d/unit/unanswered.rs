@@ -47,7 +47,7 @@ fn is_unknown(client: &mut ClientUnderTest, outcome: Option<&Outcome>, then: &st
     }
 }
 
-// graded: 4D after 4D.prewrite, since 0.1.4, chapter-4d.md#phase-one
+// graded: 4D after 4D.prewrite, since 0.1.4, chapter-4d.md#one-phase
 /// The client stays unsure about an unanswered one-phase commit if its retry meets a lock.
 ///
 /// Another transaction may have locked the key after the commit.
@@ -63,7 +63,7 @@ fn a_lock_does_not_settle_an_unanswered_commit(run: &mut World) -> Verdict {
     is_unknown(&mut client, Some(&outcome), "the retry met a lock, and all later tries failed")
 }
 
-// graded: 4D after 4D.prewrite, since 0.1.4, chapter-4d.md#phase-one
+// graded: 4D after 4D.prewrite, since 0.1.4, chapter-4d.md#one-phase
 /// Only a conflict proves that an unanswered one-phase commit has failed.
 ///
 /// A store may refuse the retry without looking at the keys, for example below the GC safe point.
@@ -80,7 +80,7 @@ fn a_refused_retry_does_not_settle_an_unanswered_commit(run: &mut World) -> Verd
     is_unknown(&mut client, outcome.as_ref(), "the retry was refused as too old")
 }
 
-// graded: 4D after 4D.commit, since 0.1.4, chapter-4d.md#phase-two
+// graded: 4D after 4D.commit, since 0.1.4, chapter-4d.md#pushed-and-unsure
 /// The client stays unsure about an unanswered one-phase commit when it enters phase two.
 ///
 /// A prewrite also succeeds if its key is already committed. So successful retries prove nothing.
