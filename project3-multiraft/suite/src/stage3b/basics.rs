@@ -20,7 +20,7 @@ use crate::harness::store::test_cluster::{CommandOutcome, put_command, split_com
 
 holes::graded_tests!(Cluster);
 
-// graded: 3B after 3B.admit, chapter-3b.md#serve, since 0.1.16
+// graded: 3B after 3B.admit, chapter-3b.md#late-messages, since 0.1.16
 /// A member's message reaches the peer to which it is addressed.
 ///
 /// Hint: `admit` returns the message. A peer's id is not its store's id.
@@ -35,7 +35,7 @@ fn a_message_reaches_its_peer(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.birth, chapter-3b.md#members, since 0.1.16
+// graded: 3B after 3B.birth, chapter-3b.md#new-peers, since 0.1.16
 /// On an empty store, a leader's first heartbeat or a vote request creates its receiver, which
 /// answers.
 ///
@@ -55,7 +55,7 @@ fn a_first_message_creates_a_peer_that_answers(run: &mut Run<'_, Cluster>) -> Ou
     Ok(())
 }
 
-// graded: 3B after 3B.birth, chapter-3b.md#members, since 0.1.16
+// graded: 3B after 3B.birth, chapter-3b.md#new-peers, since 0.1.16
 /// Only a first message creates a peer, and never one with the id 0.
 ///
 /// The sender of any other message believes that its receiver has a log already.
@@ -74,7 +74,7 @@ fn no_other_message_creates_a_peer(run: &mut Run<'_, Cluster>) -> Outcome {
     Ok(())
 }
 
-// graded: 3B after 3B.gate, chapter-3b.md#members, since 0.1.16
+// graded: 3B after 3B.gate, chapter-3b.md#snapshots, since 0.1.16
 /// After a snapshot, a peer has the snapshot's region, and applies later entries to that region.
 ///
 /// Hint: `installed` has the region from before the snapshot, and the one in its label. Which of
@@ -96,7 +96,7 @@ fn a_peer_continues_with_the_region_of_its_snapshot(run: &mut Run<'_, Cluster>) 
     Ok(())
 }
 
-// graded: 3B after 3B.destroy, chapter-3b.md#members, since 0.1.16
+// graded: 3B after 3B.destroy, chapter-3b.md#removal, since 0.1.16
 /// A peer is destroyed when it applies its removal, and when it is told of it.
 ///
 /// Hint: `on_members` and `destroy_if_told` both call `destroy`.
@@ -110,7 +110,7 @@ fn a_removed_peer_is_destroyed(run: &mut Run<'_, Cluster>) -> Outcome {
     bench.expect_peer(PARENT, None, what, "peer 12 got a tombstone message with a newer conf_ver")
 }
 
-// graded: 3B after 3B.destroy, chapter-3b.md#members, since 0.1.16
+// graded: 3B after 3B.destroy, chapter-3b.md#removal, since 0.1.16
 /// A destroyed peer leaves no request without an answer, and a job removes its data.
 ///
 /// Hint: `close_peer` and `remove_data_after_log`.

@@ -14,7 +14,7 @@ use crate::harness::store::test_cluster::{REGION, TestCluster, broke};
 
 holes::graded_tests!(Cluster);
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
 /// A store that has not applied a split yet can vote in the new region, and keeps its vote.
 ///
 /// The request creates an empty peer, which votes. When the split is applied, the peer gets its
@@ -57,7 +57,7 @@ fn a_store_that_lags_behind_a_split_still_votes(run: &mut Run<'_, Cluster>) -> O
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
 /// A store whose disk is too slow to apply a split can vote in the new region before the split.
 ///
 /// The empty peer exists next to the old region, which still covers its range.
@@ -95,7 +95,7 @@ fn a_peer_without_data_votes_before_its_split(run: &mut Run<'_, Cluster>) -> Out
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#snapshots
 /// A snapshot is refused while another region on the store still covers its range, and is accepted
 /// later.
 ///
@@ -132,7 +132,7 @@ fn a_snapshot_waits_until_its_range_is_free(run: &mut Run<'_, Cluster>) -> Outco
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
 /// A late split does not create a peer that was already removed from the new region.
 ///
 /// The store was cut off during the split and the removal. It applies the split from its log when
@@ -165,7 +165,7 @@ fn a_late_split_does_not_create_a_removed_peer(run: &mut Run<'_, Cluster>) -> Ou
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
 /// After a split, both regions are independent: they can have other leaders and members, and can be
 /// split again.
 fn the_halves_of_a_split_are_independent(run: &mut Run<'_, Cluster>) -> Outcome {
@@ -186,7 +186,7 @@ fn the_halves_of_a_split_are_independent(run: &mut Run<'_, Cluster>) -> Outcome 
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
 /// A new region's peer can be removed from a store and added there again, next to the old region.
 ///
 /// The old region has become smaller, so it no longer covers the range of the snapshot.
@@ -214,7 +214,7 @@ fn a_half_that_left_a_store_can_come_back(run: &mut Run<'_, Cluster>) -> Outcome
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#snapshots
 /// A store that gets an old snapshot reaches the current regions, despite a split and a removal
 /// after the snapshot.
 ///
@@ -264,7 +264,7 @@ fn a_split_and_a_change_overtake_a_snapshot(run: &mut Run<'_, Cluster>) -> Outco
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#late-messages
 /// A tombstone may tell another peer that it was removed only if the tombstone knows the members at
 /// its own epoch.
 ///

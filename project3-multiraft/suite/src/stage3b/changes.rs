@@ -197,7 +197,7 @@ fn a_change_that_consensus_refuses_is_answered(run: &mut Run<'_, Cluster>) -> Ou
     )
 }
 
-// graded: 3B after 3B.conf_change, chapter-3b.md#orders-and-reports, since 0.1.4
+// graded: 3B after 3B.conf_change, chapter-3b.md#members, since 0.1.4
 /// A leader reports new members to the scheduler by its next tick.
 ///
 /// The scheduler waits for this report before it orders the next step.

@@ -20,7 +20,7 @@ fn reports_removal(bench: &Bench<'_, '_>) -> bool {
     bench.sent.iter().any(|message| message.is_tombstone)
 }
 
-// graded: 3B after 3B.admit, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.admit, chapter-3b.md#late-messages, since 0.1.4
 /// A message for a peer on another store creates no peer.
 ///
 /// A new store may have the address of an old one.
@@ -37,7 +37,7 @@ fn a_message_for_another_store_is_dropped(run: &mut Run<'_, Cluster>) -> Outcome
     )
 }
 
-// graded: 3B after 3B.admit, chapter-3b.md#members, since 0.1.16
+// graded: 3B after 3B.admit, chapter-3b.md#late-messages, since 0.1.16
 /// A message without a sender or a receiver has no effect.
 ///
 /// Hint: both are options in the protocol.
@@ -59,7 +59,7 @@ fn a_message_without_an_address_is_dropped(run: &mut Run<'_, Cluster>) -> Outcom
     Ok(())
 }
 
-// graded: 3B after 3B.admit, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.admit, chapter-3b.md#late-messages, since 0.1.4
 /// A message reaches its peer unless its sender is not a member *and* has an older `conf_ver`.
 ///
 /// A member may be behind. An unknown sender may have been added by an entry that this store lacks.
@@ -83,7 +83,7 @@ fn only_a_removed_sender_is_turned_away(run: &mut Run<'_, Cluster>) -> Outcome {
     Ok(())
 }
 
-// graded: 3B after 3B.admit, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.admit, chapter-3b.md#late-messages, since 0.1.4
 /// Each message of a removed peer gets a tombstone message as its only effect.
 ///
 /// An earlier answer may have been lost. The sender's store may have a newer member by now.
@@ -128,7 +128,7 @@ fn a_peer_without_room_only_votes(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.destroy, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.destroy, chapter-3b.md#late-messages, since 0.1.4
 /// A peer survives all messages that were meant for an earlier peer on its store.
 ///
 /// Hint: peer ids grow. Only a *larger* id replaces ours, and `destroy_if_told` checks tombstone
@@ -151,7 +151,7 @@ fn a_late_message_destroys_no_peer(run: &mut Run<'_, Cluster>) -> Outcome {
     Ok(())
 }
 
-// graded: 3B after 3B.destroy, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.destroy, chapter-3b.md#late-messages, since 0.1.4
 /// A tombstone reports a removal only to a sender that is missing from its members and has an older
 /// `conf_ver`.
 ///

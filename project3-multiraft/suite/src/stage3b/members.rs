@@ -169,7 +169,7 @@ fn a_change_with_a_stale_conf_ver_is_refused(run: &mut Run<'_, Cluster>) -> Outc
     }
 }
 
-// graded: 3B after 3B.birth, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.birth, seeds 4, chapter-3b.md#new-peers
 /// The first message of a leader to a store that does not know the region creates a peer there.
 ///
 /// The new peer has the id in the message. It has no range, no log and no vote yet.
@@ -195,7 +195,7 @@ fn the_first_message_of_a_leader_creates_a_peer(run: &mut Run<'_, Cluster>) -> O
     )
 }
 
-// graded: 3B after 3B.gate, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.gate, seeds 4, chapter-3b.md#new-peers
 /// A new member on a store that does not know the region gets all data.
 ///
 /// The leader's first message creates an empty peer, and the leader's snapshot fills it.
@@ -286,7 +286,7 @@ fn leadership_is_not_offered_to_a_silent_member(run: &mut Run<'_, Cluster>) -> O
     cluster.finish()
 }
 
-// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#removal
 /// A peer that has applied its own removal is destroyed, and a restart does not bring it back.
 ///
 /// Only a tombstone stays. The log and the data are deleted.
@@ -313,7 +313,7 @@ fn a_removed_peer_is_gone(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.finish()
 }
 
-// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#removal
 /// A peer that is added after a removal gets a new id and starts empty.
 ///
 /// An old log, vote or data under the new id would be wrong.
@@ -351,7 +351,7 @@ fn a_removed_peer_comes_back_with_a_new_id(run: &mut Run<'_, Cluster>) -> Outcom
     cluster.finish()
 }
 
-// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#removal
 /// A region continues to serve clients after its leader was removed.
 fn a_region_still_serves_after_its_leader_is_removed(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(4, 4))?;
@@ -365,7 +365,7 @@ fn a_region_still_serves_after_its_leader_is_removed(run: &mut Run<'_, Cluster>)
     cluster.finish()
 }
 
-// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#the-leader-of-two-members
 /// The leader of a region with two members can be removed, and the other member serves the region.
 ///
 /// The leader has to hand over first. Otherwise the other member might never learn that the change
@@ -381,7 +381,7 @@ fn the_leader_of_two_members_can_be_removed(run: &mut Run<'_, Cluster>) -> Outco
     cluster.finish()
 }
 
-// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#late-messages
 /// A peer that was removed while it was cut off is destroyed when it comes back, and the region
 /// keeps its leader.
 ///
@@ -404,7 +404,7 @@ fn a_peer_that_was_removed_while_away_learns_of_it(run: &mut Run<'_, Cluster>) -
     cluster.finish()
 }
 
-// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#late-messages
 /// A removed peer that only campaigns is destroyed, too.
 ///
 /// In this test, peers never ask whether they are still members. So a member that gets a removed
@@ -425,7 +425,7 @@ fn a_removed_peer_that_campaigns_is_destroyed(run: &mut Run<'_, Cluster>) -> Out
     cluster.finish()
 }
 
-// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#late-messages
 /// A removed peer is destroyed even if it can only reach the tombstone of another removed peer.
 ///
 /// The tombstone knows the members at its own epoch, so it can tell the peer.
@@ -449,7 +449,7 @@ fn a_tombstone_tells_a_peer_of_its_removal(run: &mut Run<'_, Cluster>) -> Outcom
     cluster.finish()
 }
 
-// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#new-peers
 /// A destroyed peer is never created again by a request for its vote.
 ///
 /// A member that is behind may not know about the removal, and still asks the destroyed peer. A new
@@ -478,7 +478,7 @@ fn a_removed_peer_does_not_vote_after_a_power_cut(run: &mut Run<'_, Cluster>) ->
     is_not_recreated(TestCluster::with(run, setup)?, Some(Cut::Power), fact)
 }
 
-// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#removal
 /// An empty peer is destroyed if it was removed before it got any data.
 ///
 /// The store could receive but not send. So the peer was created but never got a snapshot. It has
@@ -505,7 +505,7 @@ fn a_removed_peer_without_data_is_destroyed(run: &mut Run<'_, Cluster>) -> Outco
     cluster.finish()
 }
 
-// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#removal
 /// All peers of a region can move to other stores, one by one, without interrupting clients.
 fn all_peers_move_to_other_stores(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(6, 3))?;
@@ -524,7 +524,7 @@ fn all_peers_move_to_other_stores(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.finish()
 }
 
-// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#restart
 /// A crash between a snapshot's installation and the new peer's first log write loses nothing.
 ///
 /// The restarted store finds data without a log. This is not damage: the snapshot was installed

@@ -32,7 +32,7 @@ fn split_in_three(right_derive: bool) -> RaftCmdRequest {
     command
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.12
+// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.12
 /// After a split, the store has a peer for each part, and so it has after a restart.
 ///
 /// Hint: `execute_split` writes both regions, and the first apply state of the new one. `born`
@@ -50,7 +50,7 @@ fn a_split_leaves_two_regions(run: &mut Run<'_, Cluster>) -> Outcome {
     bench.expect_range(PARENT, [b"k", b""], what, fact)
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.16
+// graded: 3B after 3B.split_ready, chapter-3b.md#restart, since 0.1.16
 /// A restart finishes a split that is in the data, but not in the log.
 ///
 /// Hint: `mend` is called for the new region. What does its log lack?
@@ -139,7 +139,7 @@ fn each_split_starts_from_the_one_before(run: &mut Run<'_, Cluster>) -> Outcome 
     bench.expect_range(9, [b"k", b"p"], what, "r7 was split at k and then at p, in one round")
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.4
 /// After a split, the store's map covers the ranges of all parts.
 ///
 /// The map decides whether there is room for another region.
@@ -164,7 +164,7 @@ fn all_parts_of_a_split_are_in_the_map(run: &mut Run<'_, Cluster>) -> Outcome {
     Ok(())
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.4
 /// A follower's new peer does not campaign right after a split.
 ///
 /// If all new peers did, each would vote for itself.
@@ -182,7 +182,7 @@ fn only_the_old_leader_campaigns_after_a_split(run: &mut Run<'_, Cluster>) -> Ou
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.12
+// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.12
 /// The new peer of a split replaces an uninitialized peer of its region.
 ///
 /// Other stores may apply the split first, and their messages create such a peer here.
@@ -204,7 +204,7 @@ fn expect_vote(bench: &Bench<'_, '_>, what: &str, fact: &str) -> Outcome {
     ensure(vote == Some(21), what, fact, seen)
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.4
 /// A split's new peer keeps the vote of an uninitialized peer that no longer exists.
 ///
 /// A restart does not open uninitialized peers, but their votes are in the log's file.
@@ -233,7 +233,7 @@ fn split_during_a_vote<'w, 'a>(run: &'w mut Run<'a, Cluster>) -> Outcome<Bench<'
     Ok(bench)
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.4
 /// A split's new peer keeps the vote of an uninitialized peer, also before that vote is durable.
 ///
 /// Hint: the old peer's storage is newer than the log's file.
@@ -245,7 +245,7 @@ fn a_split_keeps_a_vote_that_is_being_written(run: &mut Run<'_, Cluster>) -> Out
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.4
 /// A vote request is answered even if a split replaces its receiver before the response leaves.
 ///
 /// Otherwise the new region may have no leader for an election timeout.
@@ -263,7 +263,7 @@ fn a_vote_request_during_a_split_is_answered(run: &mut Run<'_, Cluster>) -> Outc
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#restart, since 0.1.4
 /// A restart that finishes a split keeps the vote of the new region's uninitialized peer.
 ///
 /// Hint: in `mend`, a raft state that has only a vote is neither complete nor empty.
@@ -282,7 +282,7 @@ fn an_interrupted_split_keeps_the_vote(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.4
 /// A split does not create a peer that this store has destroyed before.
 ///
 /// Hint: `was_removed_before_split`.
@@ -300,7 +300,7 @@ fn a_split_does_not_revive_a_destroyed_peer(run: &mut Run<'_, Cluster>) -> Outco
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.16
+// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.16
 /// If a part of a split gets no peer on this store, a job removes its data.
 ///
 /// No peer owns that data, so nothing else would ever remove it.
@@ -320,7 +320,7 @@ fn a_part_without_a_peer_leaves_no_data(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#orders-and-reports, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.4
 /// A leader reports a split with all its parts, and sends the old region's heartbeat by its next
 /// tick.
 ///
@@ -353,7 +353,7 @@ fn a_split_is_reported_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#orders-and-reports, since 0.1.16
+// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.16
 /// A store that does not lead a region does not report its split.
 ///
 /// A follower may apply a split long after its leader, and the scheduler would hear old news.
@@ -370,7 +370,7 @@ fn a_follower_does_not_report_a_split(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#orders-and-reports, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.4
 /// Each part of a split reports an equal share of the old region's size.
 ///
 /// The scheduler balances the stores by these sizes.
@@ -433,7 +433,7 @@ fn grow(bench: &mut Bench<'_, '_>, cf: &str, keys: &[(u8, u8)], id: u64) -> Outc
     bench.together(vec![Event::Message { from: SCHEDULER, channel: Channel::Scheduler, bytes }; 2])
 }
 
-// graded: 3B after 3B.split_size, chapter-3b.md#split, since 0.1.16
+// graded: 3B after 3B.split_size, chapter-3b.md#the-middle, since 0.1.16
 /// A region that is too large is split in the middle of its data.
 ///
 /// Hint: `weigh` returns a span's weight, and can stop when it has passed half of it.
@@ -450,7 +450,7 @@ fn a_large_region_is_split_in_the_middle(run: &mut Run<'_, Cluster>) -> Outcome 
     )
 }
 
-// graded: 3B after 3B.split_size, chapter-3b.md#split, since 0.1.4
+// graded: 3B after 3B.split_size, chapter-3b.md#the-middle, since 0.1.4
 /// A region is split in the middle of its heaviest span, in any column family and with any key
 /// prefix.
 ///
@@ -470,7 +470,7 @@ fn the_middle_is_found_in_any_span(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.split_size, chapter-3b.md#split, since 0.1.4
+// graded: 3B after 3B.split_size, chapter-3b.md#the-middle, since 0.1.4
 /// A region whose middle lies in the versions of its start key is split at the next key.
 ///
 /// Hint: a boundary must lie *after* the region's start. If the one at the middle does not, keep
@@ -489,7 +489,7 @@ fn a_region_is_split_after_a_large_first_key(run: &mut Run<'_, Cluster>) -> Outc
     )
 }
 
-// graded: 3B after 3B.split_size, chapter-3b.md#split, since 0.1.4
+// graded: 3B after 3B.split_size, chapter-3b.md#the-middle, since 0.1.4
 /// A region that grows too large right after a split is split again without a delay.
 ///
 /// Hint: a region is not measured while it prepares a split. See `restart_growth`.

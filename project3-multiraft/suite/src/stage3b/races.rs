@@ -55,7 +55,7 @@ fn gone(cluster: &mut TestCluster<'_, '_>, node: NodeId, meanwhile: &str) -> Out
     )
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#snapshots
 /// A late snapshot is refused if its range overlaps a region that arrived on the store meanwhile.
 ///
 /// A new member's snapshot is slow. Meanwhile its region is split, and the new region's snapshot
@@ -94,7 +94,7 @@ fn a_late_snapshot_does_not_overlap_a_neighbour(run: &mut Run<'_, Cluster>) -> O
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#snapshots
 /// An installation delays only snapshots whose ranges overlap.
 ///
 /// A store gets two neighbouring regions at once, and an installation takes two seconds. If it
@@ -137,7 +137,7 @@ fn a_snapshot_waits_for_no_other_range(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.finish()
 }
 
-// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#removal
 /// A peer that is removed during its snapshot's installation is destroyed after the installation,
 /// and a restart does not bring it back.
 ///
@@ -189,7 +189,7 @@ fn destroying_a_peer_waits_for_its_snapshot_installation(run: &mut Run<'_, Clust
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#removal
 /// A peer that is replaced while its split is being committed is destroyed after the commit.
 ///
 /// The split is applied but not durable yet. The peer still has the old, larger range in the
@@ -227,7 +227,7 @@ fn destroying_a_peer_waits_for_its_split(run: &mut Run<'_, Cluster>) -> Outcome 
     cluster.finish()
 }
 
-// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#serve
+// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#work-that-waits
 /// The region worker starts a job only after the data that the job depends on is durable.
 ///
 /// The disk of the data is slow, and the worker is fast. Its jobs depend on earlier writes, such as
@@ -260,7 +260,7 @@ fn a_region_job_waits_until_its_data_is_durable(run: &mut Run<'_, Cluster>) -> O
     cluster.finish()
 }
 
-// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#removal
 /// A new peer never inherits the term or the vote of a destroyed peer on the same store.
 ///
 /// The old peer was cut off and kept campaigning, so its term is far ahead. It was removed
@@ -310,7 +310,7 @@ fn a_new_peer_inherits_no_vote_from_a_destroyed_one(run: &mut Run<'_, Cluster>) 
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 8, chapter-3b.md#members
+// graded: 3B after 3B.split_ready, seeds 8, chapter-3b.md#removal
 /// Destroying an old peer never deletes the data of a new region that was split from it.
 ///
 /// The store was cut off while its region was split, and while its peer of one of the two parts was
@@ -348,7 +348,7 @@ fn destroying_a_parent_keeps_the_data_of_its_child(run: &mut Run<'_, Cluster>) -
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#serve
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#work-that-waits
 /// A client whose write was reported as not executed never finds it in the data.
 ///
 /// Members change and the log is truncated while clients write. The disk of the data is slow, so

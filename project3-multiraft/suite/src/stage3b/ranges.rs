@@ -17,7 +17,7 @@ use crate::harness::store::test_cluster::split_command;
 
 holes::graded_tests!(Cluster);
 
-// graded: 3B after 3B.birth, chapter-3b.md#members, since 0.1.12
+// graded: 3B after 3B.birth, chapter-3b.md#new-peers, since 0.1.12
 /// An uninitialized peer is not in the store's map.
 ///
 /// Its region has no range yet, and an empty start and end mean all keys.
@@ -33,7 +33,7 @@ fn an_uninitialized_peer_is_not_in_the_map(run: &mut Run<'_, Cluster>) -> Outcom
     bench.expect_peer(PARENT, Some(ME.id), "a peer without data blocks all ranges", &fact)
 }
 
-// graded: 3B after 3B.birth, chapter-3b.md#members, since 0.1.11
+// graded: 3B after 3B.birth, chapter-3b.md#room, since 0.1.11
 /// A new peer gets its leader's messages if the range of its first message is free.
 ///
 /// Hint: an empty start and an empty end mean all keys. Which range does the new peer remember?
@@ -49,7 +49,7 @@ fn a_new_peer_claims_only_its_own_range(run: &mut Run<'_, Cluster>) -> Outcome {
     ensure(!bench.sent.is_empty(), what, fact, "the next append of r8 got no answer")
 }
 
-// graded: 3B after 3B.gate, chapter-3b.md#members, since 0.1.11
+// graded: 3B after 3B.gate, chapter-3b.md#snapshots, since 0.1.11
 /// If a snapshot makes a region smaller, a job removes the data of the lost range.
 ///
 /// The store has missed a split. Nothing else would ever remove that data.
@@ -66,7 +66,7 @@ fn a_range_that_a_snapshot_takes_away_is_cleared(run: &mut Run<'_, Cluster>) -> 
     ensure(bench.finish_stalled_job()?, what, fact, "no job follows the installation")
 }
 
-// graded: 3B after 3B.destroy, chapter-3b.md#members, since 0.1.11
+// graded: 3B after 3B.destroy, chapter-3b.md#removal, since 0.1.11
 /// A peer that learns of its removal during an installation is destroyed when that ends.
 ///
 /// Hint: `destroy` must wait for the installation, so it postpones itself. Which code resumes it?
@@ -84,7 +84,7 @@ fn a_peer_that_was_removed_during_its_installation_is_destroyed(
     bench.expect_peer(PARENT, None, "a removed peer is not destroyed", fact)
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#members, since 0.1.11
+// graded: 3B after 3B.split_ready, chapter-3b.md#snapshots, since 0.1.11
 /// Once a snapshot is installed, only the map decides whether its range is free.
 ///
 /// The region may be split later. Its old claim would then refuse every snapshot of the other half.

@@ -16,7 +16,7 @@ use crate::harness::store::script::{
 
 holes::graded_tests!(Cluster);
 
-// graded: 3B after 3B.destroy, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.destroy, chapter-3b.md#new-peers, since 0.1.4
 /// A region gets a new peer on a store only after the log and the data of its old peer are removed.
 ///
 /// Otherwise the removal would delete the new peer's vote or data.
@@ -46,7 +46,7 @@ fn no_peer_is_created_until_the_old_one_is_removed(run: &mut Run<'_, Cluster>) -
     )
 }
 
-// graded: 3B after 3B.destroy, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.destroy, chapter-3b.md#removal, since 0.1.4
 /// Another region can use the range of a destroyed peer.
 ///
 /// Hint: `close_peer` removes a peer from all of the store's tables.
@@ -62,7 +62,7 @@ fn a_destroyed_peer_frees_its_range(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.restart, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.restart, chapter-3b.md#removal, since 0.1.4
 /// Once a tombstone is committed, no power cut brings back the peer or its vote.
 ///
 /// Hint: the tombstone and the clearing of the log each need a sync. `mend` finishes the rest.
@@ -108,7 +108,7 @@ fn a_removed_peer_applies_no_later_change(run: &mut Run<'_, Cluster>) -> Outcome
     bench.expect_peer(PARENT, None, "a peer executes entries after its own removal", fact)
 }
 
-// graded: 3B after 3B.restart, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.restart, chapter-3b.md#restart, since 0.1.4
 /// A restart removes no data for a peer whose destruction was finished.
 ///
 /// Another region may own the tombstone's range by now.

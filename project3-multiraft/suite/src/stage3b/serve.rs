@@ -41,7 +41,7 @@ fn a_store_serves_its_region(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.finish()
 }
 
-// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#serve
+// graded: 3B after 3B.admit, seeds 4, chapter-3b.md#late-messages
 /// Three stores replicate one region: followers get all entries, and all peers reach the same data.
 fn three_stores_serve_their_region(run: &mut Run<'_, Cluster>) -> Outcome {
     Scenario::new(StoreConfig::new(3, 3).setup(), quiet).clients(3, 15).length(3 * SECOND).run(run)

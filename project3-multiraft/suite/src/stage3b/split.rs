@@ -206,7 +206,7 @@ fn a_region_is_split_in_two(run: &mut Run<'_, Cluster>) -> Outcome {
     Ok(())
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
 /// After a split, both regions serve their keys, and all replicas have the same data.
 ///
 /// Hint: in which order do you enter the regions into the map? A new peer also needs a Raft state
@@ -228,11 +228,12 @@ fn both_halves_serve(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
 /// After a split, the new region has a leader at once, on the same store as the old region.
 ///
-/// Its peer there campaigns immediately, and the others vote for it. Clients must not wait for an
-/// election timeout.
+/// The new region is the left half, because the right half keeps the old id. Its peer on that store
+/// campaigns immediately, and the others vote for it. Clients must not wait for an election
+/// timeout.
 fn the_right_half_has_a_leader_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     let leader = cluster.settle()?;
@@ -256,7 +257,7 @@ fn the_right_half_has_a_leader_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
 /// A request with an epoch from before a split is refused with `EpochNotMatch` and has no effect.
 ///
 /// The error contains the current regions.
@@ -317,7 +318,7 @@ fn a_write_without_an_epoch_is_overtaken_too(run: &mut Run<'_, Cluster>) -> Outc
     overtaken(run, false)
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
 /// A scan that began before a split returns either all keys of the old range or `EpochNotMatch`.
 ///
 /// The region shrinks while the scan waits for its read index. A result with only half of the keys
@@ -400,7 +401,7 @@ fn a_power_cut_at_any_point_of_a_split_loses_nothing(run: &mut Run<'_, Cluster>)
         .sweep(run, 8)
 }
 
-// graded: 3B after 3B.split_size, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_size, seeds 4, chapter-3b.md#the-middle
 /// A region that exceeds the size limit is split near its middle.
 ///
 /// Both parts have about half of the data. The test uses a region with a neighbour on each side.
@@ -432,7 +433,7 @@ fn a_region_is_split_near_its_middle(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_size, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_size, seeds 4, chapter-3b.md#the-middle
 /// A region whose last key is very large is split before that key.
 ///
 /// The middle of the data lies in the last key. A split after it would cut off nothing, because the
@@ -462,7 +463,7 @@ fn a_region_is_split_before_a_large_last_key(run: &mut Run<'_, Cluster>) -> Outc
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_size, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_size, seeds 4, chapter-3b.md#the-middle
 /// A region that keeps growing is split again and again.
 ///
 /// Hint: the number of bytes that were applied is a good enough estimate to decide when to measure
