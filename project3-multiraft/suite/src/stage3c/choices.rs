@@ -63,7 +63,7 @@ fn expect_order(pd: &mut Pd, wanted: Option<u64>, what: &str, fact: &str) -> Out
     Err(Failure::broke(what, fact, order.map_or("there was no order".into(), |order| told(&order))))
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#plans, since 0.1.4
+// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.4
 /// Without a heartbeat, an order is repeated only after a pause, each time.
 ///
 /// Hint: `Operator::advance` sets `ordered`.
@@ -80,7 +80,7 @@ fn an_order_is_not_repeated_at_every_tick(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#plans, since 0.1.4
+// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.4
 /// An operator's timeout counts from its start, however often its order was repeated.
 ///
 /// Hint: `started` and `ordered` are equal only at first.
@@ -99,7 +99,7 @@ fn repeated_orders_do_not_extend_the_timeout(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#plans, since 0.1.4
+// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.4
 /// A removal counts against its store's limit for removals, and not against the limit for new
 /// peers.
 ///
@@ -114,7 +114,7 @@ fn removals_have_a_limit_of_their_own(run: &mut World) -> Outcome {
     expect_plan(&mut pd, 22, Change::Add(3), true, what, fact)
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#plans, since 0.1.4
+// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.4
 /// A store that announces itself again keeps its limits.
 ///
 /// Otherwise a store that restarts under load would get even more snapshots.
@@ -154,7 +154,7 @@ fn the_number_of_replicas_is_a_setting(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.balance_region, chapter-3c.md#plans, since 0.1.4
+// graded: 3C after 3C.balance_region, chapter-3c.md#sources-and-targets, since 0.1.4
 /// A store that may get no more peers can still lose one, and the other way round.
 ///
 /// Hint: `is_target` asks `adding`, and `is_source` asks `removing`.
@@ -247,7 +247,7 @@ fn a_region_without_an_heir_does_not_stop_the_search(run: &mut World) -> Outcome
     )
 }
 
-// graded: 3C after 3C.balance_leader, chapter-3c.md#plans, since 0.1.4
+// graded: 3C after 3C.balance_leader, chapter-3c.md#operators, since 0.1.4
 /// An operator continues if a more urgent one is refused because of a store's limit.
 ///
 /// Hint: in `Operators::add`, end the old operator after all checks.
@@ -271,7 +271,7 @@ fn a_refused_operator_replaces_nothing(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.balance_leader, chapter-3c.md#plans, since 0.1.16
+// graded: 3C after 3C.balance_leader, chapter-3c.md#operators, since 0.1.16
 /// An operator that gives way to a more urgent one ends with `Replace`.
 ///
 /// Otherwise it would be missing from the history and the metrics.

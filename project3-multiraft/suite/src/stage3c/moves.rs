@@ -142,7 +142,7 @@ fn only_a_movable_region_moves(run: &mut World) -> Outcome {
     expect_rest(&mut pd, "each region has a peer that is down")
 }
 
-// graded: 3C after 3C.balance_region, chapter-3c.md#plans, since 0.1.16
+// graded: 3C after 3C.balance_region, chapter-3c.md#balance, since 0.1.16
 /// A proposal of balance-region has the kind `Region`.
 ///
 /// The kind sets an operator's urgency, its timeout, and the limit that it counts against.
@@ -202,7 +202,7 @@ fn a_silent_store_gives_no_leader(run: &mut World) -> Outcome {
     expect_rest(&mut pd, "s1 leads all regions, but is silent")
 }
 
-// graded: 3C after 3C.balance_leader, chapter-3c.md#plans, since 0.1.16
+// graded: 3C after 3C.balance_leader, chapter-3c.md#balance, since 0.1.16
 /// A proposal of balance-leader has the kind `Leader`.
 ///
 /// The kind sets an operator's urgency, its timeout, and the limit that it counts against.

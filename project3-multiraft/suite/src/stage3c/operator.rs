@@ -18,7 +18,7 @@ pub(super) fn eight() -> Shape {
     Shape::new(8, "c", "f").on(&[1, 2, 3]).at(3, 5)
 }
 
-// graded: 3C after 3C.steps, chapter-3c.md#plans
+// graded: 3C after 3C.steps, chapter-3c.md#operators
 /// A step that adds a peer is done only when the region has this peer and the peer has caught up.
 ///
 /// The other steps are done when the region shows their result. A group with an empty peer
@@ -69,7 +69,7 @@ fn look(pd: &mut Pd, step: Step, shape: &Shape) -> Outcome<(bool, RegionHeartbea
     Ok((done, order))
 }
 
-// graded: 3C after 3C.steps, chapter-3c.md#plans, since 0.1.16
+// graded: 3C after 3C.steps, chapter-3c.md#operators, since 0.1.16
 /// A promotion is not done while the new voter is pending.
 ///
 /// The next step may rely on this voter for a majority.
@@ -79,7 +79,7 @@ fn a_pending_voter_completes_no_promotion(run: &mut World) -> Outcome {
     expect_eq(|| "a promotion counts as done, but its peer is pending".into(), &false, &done)
 }
 
-// graded: 3C after 3C.steps, chapter-3c.md#plans
+// graded: 3C after 3C.steps, chapter-3c.md#operators
 /// An order has the region's id, epoch and leader, and exactly one change.
 ///
 /// The change is a peer to add, to promote or to remove, or the new leader. A learner is added with
@@ -123,7 +123,7 @@ fn an_order_names_region_epoch_leader_and_change(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.steps, chapter-3c.md#plans, since 0.1.16
+// graded: 3C after 3C.steps, chapter-3c.md#operators, since 0.1.16
 /// An order to remove a learner has the peer as the region lists it, with its role.
 fn a_learner_is_removed_as_a_learner(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
@@ -172,7 +172,7 @@ pub(super) fn advance(
     Ok((at, next))
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#plans
+// graded: 3C after 3C.operator, chapter-3c.md#operators
 /// An operator skips all steps that are done, and orders the first one that is not.
 ///
 /// One heartbeat may show several completed steps. When all steps are done, the operator has
@@ -203,7 +203,7 @@ fn an_operator_skips_finished_steps(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#plans
+// graded: 3C after 3C.operator, chapter-3c.md#operators
 /// An operator that is not done after its timeout ends with `Timeout`, and not before.
 fn an_operator_ends_when_it_takes_too_long(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
@@ -224,7 +224,7 @@ fn an_operator_ends_when_it_takes_too_long(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#plans
+// graded: 3C after 3C.operator, chapter-3c.md#operators
 /// An operator ends with `Cancel` if someone else has changed the region's peers.
 ///
 /// This is the case if `conf_ver` has grown by more than the operator's own steps explain. The plan
@@ -256,7 +256,7 @@ fn an_operator_ends_when_others_change_the_peers(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#plans
+// graded: 3C after 3C.operator, chapter-3c.md#operators
 /// An operator ends with `Cancel` if the region cannot take its current step.
 ///
 /// Examples are a new peer on a store that already has one, a transfer to a pending peer, and the
@@ -312,7 +312,7 @@ pub(super) fn status(pd: &mut Pd) -> Outcome<OperatorStatus> {
     Ok(pd.done(GetOperatorRequest { region_id: 8, ..Default::default() })?.status())
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#plans
+// graded: 3C after 3C.admit, chapter-3c.md#operators
 /// An operator that moves a leader's peer adds the new peer and transfers leadership before it
 /// removes the old peer.
 ///
@@ -362,7 +362,7 @@ fn a_plan_is_carried_out_step_by_step(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#plans
+// graded: 3C after 3C.admit, chapter-3c.md#operators
 /// An order is repeated until it has taken effect or the operator ends.
 ///
 /// Orders may be lost. The order comes again with each heartbeat of the region, and after a few
@@ -394,7 +394,7 @@ fn an_order_is_given_again_until_it_is_followed(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#plans
+// graded: 3C after 3C.admit, chapter-3c.md#operators
 /// A region has at most one operator, and a further one is refused unless it is more urgent.
 ///
 /// When the operator has ended, the next one is accepted.
@@ -406,7 +406,7 @@ fn a_region_has_one_operator(run: &mut World) -> Outcome {
     expect_taken(&mut pd, vec![Change::Move(1, 4)])
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#plans
+// graded: 3C after 3C.admit, chapter-3c.md#operators
 /// An operator without steps, or for a region without a known leader, is refused.
 fn an_operator_without_steps_or_leader_is_refused(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;
@@ -422,7 +422,7 @@ fn an_operator_without_steps_or_leader_is_refused(run: &mut World) -> Outcome {
     expect_taken(&mut pd, vec![Change::Transfer(2)])
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#plans
+// graded: 3C after 3C.admit, chapter-3c.md#operators
 /// A store gets at most `store_limit` new peers per minute, and loses at most as many.
 ///
 /// A refused operator uses up no store's limit.
@@ -472,7 +472,7 @@ fn a_store_is_given_no_more_than_its_limit(run: &mut World) -> Outcome {
     ))
 }
 
-// graded: 3C after 3C.places, chapter-3c.md#plans
+// graded: 3C after 3C.places, chapter-3c.md#sources-and-targets
 /// `ScatterRegion` spreads regions that share three stores over all stores.
 fn regions_are_scattered(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;
@@ -506,7 +506,7 @@ fn regions_are_scattered(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.steps, chapter-3c.md#plans, since 0.1.4
+// graded: 3C after 3C.steps, chapter-3c.md#operators, since 0.1.4
 /// A step that adds or promotes a voter is not done because its store has another voter.
 ///
 /// Hint: compare the peer's id, too.

@@ -33,7 +33,7 @@ fn expect_place(pd: &mut Pd, is_target: bool, is_source: bool, fact: &str) -> Ou
     Ok(())
 }
 
-// graded: 3C after 3C.places, chapter-3c.md#stores, since 0.1.16
+// graded: 3C after 3C.places, chapter-3c.md#sources-and-targets, since 0.1.16
 /// A store that is up and alive may get a peer and lose one, even before its first heartbeat.
 fn a_healthy_store_is_a_source_and_a_target(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
@@ -42,7 +42,7 @@ fn a_healthy_store_is_a_source_and_a_target(run: &mut World) -> Outcome {
     expect_place(&mut pd, true, true, "is up, and has just sent a heartbeat")
 }
 
-// graded: 3C after 3C.places, chapter-3c.md#stores, since 0.1.16
+// graded: 3C after 3C.places, chapter-3c.md#sources-and-targets, since 0.1.16
 /// A store that is being emptied, or was removed for good, is neither a source nor a target.
 ///
 /// Hint: only one state says that a store is meant to stay.
@@ -54,7 +54,7 @@ fn a_leaving_store_is_neither_source_nor_target(run: &mut World) -> Outcome {
     expect_place(&mut pd, false, false, "is a tombstone")
 }
 
-// graded: 3C after 3C.places, chapter-3c.md#stores, since 0.1.16
+// graded: 3C after 3C.places, chapter-3c.md#sources-and-targets, since 0.1.16
 /// A store that is silent for longer than `disconnect_after` is neither a source nor a target.
 ///
 /// Hint: a store that is not lost yet is not always alive. See `Health`.
@@ -64,7 +64,7 @@ fn a_silent_store_is_neither_source_nor_target(run: &mut World) -> Outcome {
     expect_place(&mut pd, false, false, "has been silent for 21 s; `disconnect_after` is 20 s")
 }
 
-// graded: 3C after 3C.places, chapter-3c.md#stores, since 0.1.16
+// graded: 3C after 3C.places, chapter-3c.md#sources-and-targets, since 0.1.16
 /// A store that reports itself as busy gets no peer, but it may lose one.
 ///
 /// Hint: the store's last report is in `stats`.
@@ -75,7 +75,7 @@ fn a_busy_store_is_only_a_source(run: &mut World) -> Outcome {
     expect_place(&mut pd, false, true, "is up and alive, and has reported `is_busy`")
 }
 
-// graded: 3C after 3C.places, chapter-3c.md#plans, since 0.1.16
+// graded: 3C after 3C.places, chapter-3c.md#sources-and-targets, since 0.1.16
 /// A store is not a target while it may get no more peers, and not a source while it may lose no
 /// more.
 ///

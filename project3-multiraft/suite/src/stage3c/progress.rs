@@ -9,7 +9,7 @@ use crate::harness::scheduler::world::{Pd, World, peer_id};
 
 holes::graded_tests!(Scheduler);
 
-// graded: 3C after 3C.operator, chapter-3c.md#plans, since 0.1.16
+// graded: 3C after 3C.operator, chapter-3c.md#operators, since 0.1.16
 /// An operator with one step orders that step until the region shows it, and then succeeds.
 fn an_operator_orders_its_step_until_it_is_done(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
@@ -21,7 +21,7 @@ fn an_operator_orders_its_step_until_it_is_done(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#plans, since 0.1.16
+// graded: 3C after 3C.operator, chapter-3c.md#operators, since 0.1.16
 /// An operator's own changes of the peers do not cancel it.
 ///
 /// Hint: each of them raises `conf_ver`, also the current step's, before that step is done.
@@ -40,7 +40,7 @@ fn an_operator_is_not_cancelled_by_its_own_changes(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#plans, since 0.1.16
+// graded: 3C after 3C.operator, chapter-3c.md#operators, since 0.1.16
 /// A step that was done once is not ordered again, even if the region no longer shows it.
 ///
 /// Hint: `at` remembers how far the operator has come.
@@ -54,7 +54,7 @@ fn an_operator_never_goes_back(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#plans, since 0.1.16
+// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.16
 /// An operator for a region that has none is accepted, and then runs.
 fn an_accepted_operator_runs(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;
