@@ -27,7 +27,7 @@ fn leads(node: &mut Node, expected: bool, why: &str) -> Outcome {
     )
 }
 
-// graded: 2AA after 2AA.become_leader, chapter-2aa.md#elections
+// graded: 2AA after 2AA.become_leader, chapter-2aa.md#counting-votes
 /// In a group of one, the node's own vote is a majority, so it becomes leader at once.
 ///
 /// Hint: record your own vote like any other, then check whether you have won.
@@ -90,7 +90,7 @@ fn a_majority_of_votes_makes_a_leader(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#a-counter
 /// A vote that arrives twice counts once.
 ///
 /// Networks duplicate messages. If duplicates counted, a candidate in a group of five could lead
@@ -113,7 +113,7 @@ fn a_duplicate_vote_counts_once(run: &mut World) -> Outcome {
     leads(&mut node, true, "of five voters n2 and n3 granted their votes")
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#counting-votes
 /// Each new campaign of a candidate starts with only its own vote.
 ///
 /// Hint: forget the collected answers when a campaign starts, even if you are already a candidate.
@@ -155,7 +155,7 @@ fn a_vote_answer_of_an_older_term_does_not_count(run: &mut World) -> Outcome {
     leads(&mut node, true, "n3 granted its vote for term 4")
 }
 
-// graded: 2AA after 2AA.vote_response, chapter-2aa.md#votes
+// graded: 2AA after 2AA.vote_response, chapter-2aa.md#counting-votes
 /// Only votes of voters in the candidate's configuration count.
 ///
 /// Learners and removed nodes may answer, too.
@@ -172,7 +172,7 @@ fn votes_of_non_members_do_not_count(run: &mut World) -> Outcome {
     leads(&mut node, false, why)
 }
 
-// graded: 2AA after 2AA.campaign, chapter-2aa.md#elections
+// graded: 2AA after 2AA.campaign, chapter-2aa.md#following-a-leader
 /// A candidate that gets a heartbeat of its own term or a later one follows its sender
 /// (section 5.2).
 ///

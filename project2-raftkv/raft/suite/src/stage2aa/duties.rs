@@ -121,7 +121,7 @@ fn a_message_without_a_term_is_handled(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AA after 2AA.follow, chapter-2ab.md#commit, since 0.1.4
+// graded: 2AA after 2AA.follow, chapter-2aa.md#following-a-leader, since 0.1.4
 /// A follower's commit index is the largest one that a heartbeat has carried.
 ///
 /// Heartbeats may arrive out of order.
@@ -138,7 +138,7 @@ fn a_heartbeat_only_raises_the_commit_index(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AA after 2AA.campaign, chapter-2aa.md#beyond-the-paper, since 0.1.4
+// graded: 2AA after 2AA.campaign, chapter-2aa.md#campaigns, since 0.1.4
 /// Vote requests carry the context of their campaign.
 ///
 /// It tells the voters that the leader itself has asked for this election.
@@ -174,7 +174,7 @@ fn a_refused_vote_does_not_restart_the_election_timer(run: &mut World) -> Outcom
     expect::status(&mut node, "a candidate", why, |s| s.role == Role::Candidate)
 }
 
-// graded: 2AA after 2AA.tick, chapter-2aa.md#beyond-the-paper, since 0.1.4
+// graded: 2AA after 2AA.tick, chapter-2aa.md#changing-roles, since 0.1.4
 /// A change of term keeps the clock that measures leases.
 ///
 /// With leases, a node neither votes nor campaigns for one election timeout after its start. It
@@ -208,7 +208,7 @@ fn each_leadership_starts_with_fresh_state(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections, since 0.1.4
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#counting-votes, since 0.1.4
 /// The only voter of a group wins with its own vote, even if the group has learners.
 ///
 /// Hint: let `record_vote` decide. `peers` and `progress` include the learners.
@@ -224,7 +224,7 @@ fn a_single_voter_wins_without_its_learners(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#beyond-the-paper, since 0.1.4
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#heartbeats, since 0.1.4
 /// A leader sends heartbeats to its learners, too.
 ///
 /// After a lost append, only the answer to a heartbeat restarts replication.

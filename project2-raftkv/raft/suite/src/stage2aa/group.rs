@@ -60,7 +60,7 @@ fn every_node_can_be_elected_in_turn(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#campaigns
 /// After a split vote, a candidate that campaigns again in a new term can win (section 5.2).
 ///
 /// The term of the split vote has no leader.

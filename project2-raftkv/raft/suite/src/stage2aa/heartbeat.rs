@@ -72,7 +72,7 @@ fn a_new_leader_announces_itself_at_once(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AA after 2AA.tick, chapter-2aa.md#heartbeats
+// graded: 2AA after 2AA.tick, chapter-2aa.md#timeouts
 /// Only a leader sends heartbeats and appends.
 ///
 /// Other nodes follow the sender of such a message.
@@ -98,7 +98,7 @@ fn only_a_leader_sends_heartbeats_and_appends(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AA after 2AA.follow, chapter-2aa.md#terms
+// graded: 2AA after 2AA.follow, chapter-2aa.md#following-a-leader
 /// A follower learns its leader from that leader's messages.
 ///
 /// It needs this to tell clients which node is the leader.
@@ -118,7 +118,7 @@ fn a_heartbeat_identifies_the_leader(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AA after 2AA.follow, chapter-2aa.md#heartbeats
+// graded: 2AA after 2AA.follow, chapter-2aa.md#following-a-leader
 /// A follower answers each heartbeat and returns its context.
 ///
 /// The answer tells the leader that the follower is alive. For reads, it also confirms that the

@@ -10,7 +10,7 @@ use crate::harness::world::{Setup, expect};
 
 holes::graded_tests!(Seams);
 
-// graded: 2AA after 2AA.follow, chapter-2aa.md#heartbeats, since 0.1.12
+// graded: 2AA after 2AA.follow, chapter-2aa.md#following-a-leader, since 0.1.12
 /// A follower answers a heartbeat whose commit index is beyond its log, and commits nothing.
 ///
 /// Its disk has lost entries that it had acknowledged. It cannot tell which of its own are right.
@@ -27,7 +27,7 @@ fn a_heartbeat_commits_nothing_beyond_the_log(run: &mut Tester) -> Outcome {
     expect::one(&node.settle()?, MessageType::MsgHeartbeatResponse, why).map(drop)
 }
 
-// graded: 2AA after 2AA.tick, chapter-2aa.md#beyond-the-paper, since 0.1.4
+// graded: 2AA after 2AA.tick, chapter-2aa.md#timeouts, since 0.1.4
 /// A timeout starts no campaign while the campaign gate is closed.
 ///
 /// Project 3 closes the gate while a change of members is committed but not applied.

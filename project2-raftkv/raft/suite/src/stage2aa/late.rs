@@ -9,7 +9,7 @@ use crate::harness::world::{Lab, Setup, World, expect};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 2AA after 2AA.follow, chapter-2aa.md#terms
+// graded: 2AA after 2AA.follow, chapter-2aa.md#the-naive-version-that-fails
 /// A node ignores the order to campaign (`MsgTimeoutNow`) of an older term.
 ///
 /// Only the leader of the current term may give that order. An older one comes from a leader that
@@ -27,7 +27,7 @@ fn a_follower_ignores_an_old_order_to_campaign(run: &mut World) -> Outcome {
     })
 }
 
-// graded: 2AA after 2AA.vote_response, chapter-2aa.md#votes
+// graded: 2AA after 2AA.vote_response, chapter-2aa.md#elections
 /// Late answers to a campaign change nothing on a node that already follows the leader of that term
 /// (section 5.2).
 ///
@@ -49,7 +49,7 @@ fn a_follower_ignores_late_answers_to_its_campaign(run: &mut World) -> Outcome {
     })
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#votes
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
 /// Votes that arrive after the election, or twice, change nothing on the leader.
 ///
 /// A term is won only once. A node that counts such votes becomes leader again. It then forgets

@@ -10,7 +10,7 @@ use crate::harness::world::{Lab, Setup, World, expect};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#terms, since 0.1.12
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#changing-roles, since 0.1.12
 /// A node knows no leader in a new term, until it wins or hears from the winner.
 ///
 /// Neither the old leader nor a candidate that got its vote counts.

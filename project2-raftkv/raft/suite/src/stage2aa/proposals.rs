@@ -10,7 +10,7 @@ use crate::harness::world::{Lab, Setup, World, expect};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 2AA after 2AA.campaign, chapter-2ab.md#replication
+// graded: 2AA after 2AA.campaign, chapter-2ab.md#proposals
 /// A node that is not the leader never appends a proposal to its own log (section 8).
 ///
 /// A follower forwards the proposal to the leader or refuses it. A candidate refuses it.

@@ -11,7 +11,7 @@ use crate::harness::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 2AA after 2AA.become_follower, chapter-2aa.md#elections
+// graded: 2AA after 2AA.become_follower, chapter-2aa.md#changing-roles
 /// A new node starts as a follower in term 0 without a leader, and sends nothing (section 5.2).
 ///
 /// Hint: a node only waits after its start, until a message or a timeout comes. `Raft::new` calls

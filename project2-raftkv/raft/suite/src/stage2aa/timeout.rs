@@ -81,7 +81,7 @@ fn a_follower_that_hears_nothing_campaigns(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AA after 2AA.tick, chapter-2aa.md#elections
+// graded: 2AA after 2AA.tick, chapter-2aa.md#campaigns
 /// A candidate that neither wins nor loses starts a new election in the next term after its timeout
 /// (section 5.2).
 ///
@@ -283,7 +283,7 @@ fn nodes_seldom_time_out_together(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AA after 2AA.tick, chapter-2aa.md#elections
+// graded: 2AA after 2AA.tick, chapter-2aa.md#campaigns
 /// A node that is not a voter never campaigns, but it still votes.
 ///
 /// It may be a learner, or it may not know any group yet. Its campaign would only disturb the

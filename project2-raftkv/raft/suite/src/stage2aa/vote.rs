@@ -162,7 +162,7 @@ fn a_vote_request_of_an_older_term_gets_no_vote(run: &mut World) -> Outcome {
     asks(&mut node, 2, 5, true, "in term 5, it received only the vote request of term 3")
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#campaigns
 /// A candidate votes for itself and for no other node in its term (section 5.2).
 ///
 /// Hint: record your own vote like one that you give to another node. `become_candidate` sets
