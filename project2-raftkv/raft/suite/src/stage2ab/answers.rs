@@ -23,7 +23,7 @@ fn carries(m: &Message, index: u64) -> bool {
     m.to == 2 && m.entries.iter().any(|entry| entry.index == index)
 }
 
-// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#replication, since 0.1.16
+// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#the-log, since 0.1.16
 /// A follower that lacks the base of an append refuses it, and names that base.
 ///
 /// By that index, the leader tells the refusal of its latest append from a late one.
@@ -69,7 +69,7 @@ fn an_accepted_probe_starts_a_stream(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.16
+// graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.16
 /// When a member refuses a probe, the leader at once sends one that starts earlier.
 ///
 /// Hint: `maybe_decrease` lowers the next index. `wants_append` is still false while the member is
@@ -82,7 +82,7 @@ fn a_refused_probe_is_followed_by_an_earlier_one(run: &mut World) -> Outcome {
     expect::some(&sent, "an append with 3@1 to n2", why, |m| carries(m, 3)).map(drop)
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.16
+// graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.16
 /// When a member refuses an append of a stream, the leader at once sends the lost entries again.
 ///
 /// Hint: in `Replicate`, the next index is ahead of the refused base. See `become_probe`.

@@ -64,7 +64,7 @@ fn an_append_that_does_not_fit_is_refused(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#replication
+// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#hints
 /// A refusal names the last entry that can be in both logs (end of section 5.3).
 ///
 /// That is the last entry at or before the refused index whose term is not larger than the leader's
@@ -141,7 +141,7 @@ fn an_append_replaces_only_conflicting_entries(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#cut-then-append
 /// A late append whose entries are all in the log removes nothing.
 ///
 /// Appends may arrive after longer ones. The leader relies on the entries that this node has
@@ -174,7 +174,7 @@ fn a_late_short_append_removes_nothing(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#beyond-the-paper
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log
 /// An acknowledgement names the last entry of the append, not the last entry of the follower's log.
 ///
 /// The logs are *known* to agree only up to that entry. Later entries on the follower may come from
@@ -384,7 +384,7 @@ fn an_append_restarts_the_election_timer(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.find_conflict_by_term, chapter-2aa.md#terms, since 0.1.13
+// graded: 2AB after 2AB.find_conflict_by_term, chapter-2aa.md#following-a-leader, since 0.1.13
 /// A candidate that gets an append of its own term follows its sender, even if it refuses the
 /// append (section 5.2).
 ///

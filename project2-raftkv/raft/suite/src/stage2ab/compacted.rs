@@ -37,7 +37,7 @@ fn an_append_may_follow_the_last_compacted_entry(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.handle_append, chapter-2ab.md#beyond-the-paper, since 0.1.13
+// graded: 2AB after 2AB.handle_append, chapter-2ab.md#the-log, since 0.1.13
 /// A follower accepts an append whose base it has compacted.
 ///
 /// It cannot compare the term there. But compacted entries are committed, so the leader has them
@@ -63,7 +63,7 @@ fn an_append_with_a_compacted_base_is_accepted(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#replication, since 0.1.12
+// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#hints, since 0.1.12
 /// A follower refuses an append even if none of its entries after the compacted ones can match.
 ///
 /// Hint: the search for the hint must stop at the last compacted entry. It also stops at `floor`.
@@ -97,7 +97,7 @@ fn a_leader_commits_on_a_compacted_log(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.16
+// graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.16
 /// When a member refuses the last compacted entry as a base, its next index falls below the first
 /// index of the leader's log.
 ///

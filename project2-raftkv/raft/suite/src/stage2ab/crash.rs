@@ -30,7 +30,7 @@ fn an_acknowledged_entry_survives_a_crash(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#restarts
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#replacing-entries
 /// After a conflict, the new entries also replace the old ones on disk.
 ///
 /// None of the old entries comes back after a crash. Some implementations still consider the log

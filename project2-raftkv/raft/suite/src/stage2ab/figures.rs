@@ -15,7 +15,7 @@ fn expect_defeat(net: &mut Net, id: u64, why: &str) -> Outcome {
 
 const FIGURE_7: [u64; 10] = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+// graded: 2AB after 2AB.refused, chapter-2ab.md#refusals
 /// A new leader makes the log of every follower equal to its own, whatever entries are missing or
 /// extra there (figure 7).
 ///

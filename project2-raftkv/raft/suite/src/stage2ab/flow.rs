@@ -93,7 +93,7 @@ fn inflight_appends_are_limited(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+// graded: 2AB after 2AB.refused, chapter-2ab.md#proposals
 /// A leader with too many uncommitted bytes refuses proposals, and accepts them again after its
 /// entries are committed.
 ///
@@ -133,7 +133,7 @@ fn proposals_beyond_the_limit_are_refused(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+// graded: 2AB after 2AB.refused, chapter-2ab.md#proposals
 /// A leader always accepts a proposal if no other one is waiting, if it has no data, or if all
 /// waiting data stays within the limit.
 ///

@@ -114,7 +114,7 @@ fn a_lagging_follower_is_found_by_heartbeats(run: &mut World) -> Outcome {
     net.expect_commit(5, 3, why)
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+// graded: 2AB after 2AB.refused, chapter-2ab.md#proposals
 /// A new leader commits the entries that it has from its predecessor without waiting for a new
 /// proposal (section 8).
 ///
@@ -188,7 +188,7 @@ fn candidates_duel_until_the_better_log_wins(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2aa.md#terms
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#following-a-leader
 /// A candidate that hears from the leader of its own term follows it and gets its log and commit
 /// index.
 ///

@@ -25,7 +25,7 @@ fn expect_error(answer: &Result<(), String>, variant: &str, words: &str, why: &s
     )
 }
 
-// graded: 2AB after 2AB.maybe_commit, chapter-2ab.md#replication, since 0.1.4
+// graded: 2AB after 2AB.maybe_commit, chapter-2ab.md#proposals, since 0.1.4
 /// A leader that is not a member of its group accepts no proposal.
 ///
 /// In project 3, a leader can apply its own removal.
@@ -43,7 +43,7 @@ fn a_leader_outside_its_group_refuses_proposals(run: &mut Tester) -> Outcome {
     )
 }
 
-// graded: 2AB after 2AB.maybe_commit, chapter-2ab.md#replication, since 0.1.16
+// graded: 2AB after 2AB.maybe_commit, chapter-2ab.md#proposals, since 0.1.16
 /// The error of a refused proposal tells its caller whether to retry later or at another node.
 ///
 /// Hint: see the errors of `append_proposals`, and the table at the top of error.rs.
@@ -73,7 +73,7 @@ fn a_new_commit_index_is_sent_at_once(run: &mut Tester) -> Outcome {
     expect::some(&node.settle()?, "an append with commit=2", why, |m| m.commit == 2).map(drop)
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#commit, since 0.1.4
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#how-tikv-does-it, since 0.1.4
 /// Members learn at once that an announced entry is committed, even with `skip_bcast_commit`.
 ///
 /// Project 3 announces changes of members, which must not wait for the next heartbeat.

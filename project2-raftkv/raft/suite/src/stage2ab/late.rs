@@ -91,7 +91,7 @@ fn an_unchanged_commit_index_is_not_sent(run: &mut World) -> Outcome {
     expect::none(&sent, MessageType::MsgAppend, why)
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.4
+// graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.4
 /// A leader ignores the refusal of a base that the member has acknowledged since.
 ///
 /// Hint: compare the refused base with the match index.
@@ -108,7 +108,7 @@ fn a_refusal_of_acknowledged_entries_is_ignored(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.4
+// graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.4
 /// A probing leader ignores a refusal that does not answer its latest probe.
 ///
 /// Otherwise each duplicate starts another series of probes.
@@ -125,7 +125,7 @@ fn only_the_refusal_of_the_latest_probe_counts(run: &mut World) -> Outcome {
     expect_sent(&node.tell(refusal)?, &[], "a repeated refusal caused another probe", why)
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.16
+// graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.16
 /// The next probe starts before the refused base, even if the hint does not.
 ///
 /// Otherwise the leader would repeat the same probe forever.
@@ -146,7 +146,7 @@ fn the_next_probe_starts_before_the_refused_base(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.4
+// graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.4
 /// A leader handles a refusal whose hint points at a compacted entry.
 ///
 /// Hint: the follower may name an index whose term you no longer know. For a compacted entry,
@@ -188,7 +188,7 @@ fn a_heartbeat_commits_no_more_than_the_leader(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication, since 0.1.4
+// graded: 2AB after 2AB.refused, chapter-2ab.md#proposals, since 0.1.4
 /// Proposals of an earlier leadership do not count towards the limit of a new one.
 ///
 /// Hint: `reset` (stage 2AA) clears `uncommitted_size`.

@@ -20,7 +20,7 @@ fn win(node: &mut Node, term: u64) -> Outcome {
     expect::role(node, Role::Leader, term, "it campaigned, and n2 and n3 granted their votes")
 }
 
-// graded: 2AB after 2AB.send_append, chapter-2aa.md#votes, since 0.1.13
+// graded: 2AB after 2AB.send_append, chapter-2aa.md#elections, since 0.1.13
 /// Votes that arrive after the election add no entry to the leader's log.
 ///
 /// Hint: only a candidate counts votes. A leader that counts them is elected again.

@@ -129,7 +129,7 @@ fn a_new_leader_resets_every_match_index(run: &mut World) -> Outcome {
     expect::commit(&mut node, 5, why)
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2aa.md#terms
+// graded: 2AB after 2AB.accepted, chapter-2aa.md#the-naive-version-that-fails
 /// A leader does not count acknowledgements of an older term.
 ///
 /// They are about a log that may have been overwritten since. This matters when a deposed leader is
@@ -229,7 +229,7 @@ fn a_heartbeat_caps_the_commit_index_at_the_match_index(run: &mut World) -> Outc
     Ok(())
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+// graded: 2AB after 2AB.refused, chapter-2ab.md#hints
 /// After a refusal, the next append starts after the last entry that can be in both logs.
 ///
 /// A refusal names an entry of the follower's log and its term. Entries of larger terms cannot be
@@ -265,7 +265,7 @@ fn a_refused_leader_skips_entries_that_cannot_match(run: &mut World) -> Outcome 
     Ok(())
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+// graded: 2AB after 2AB.refused, chapter-2ab.md#refusals
 /// Late, repeated or invalid refusals do not change the match index, and the follower still gets
 /// all entries.
 ///
@@ -317,7 +317,7 @@ fn late_refusals_do_no_harm(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+// graded: 2AB after 2AB.refused, chapter-2ab.md#refusals
 /// A follower that is far behind gets the complete log of the leader (section 5.3).
 ///
 /// The leader goes back until the logs agree, then sends all later entries.
@@ -349,7 +349,7 @@ fn a_follower_far_behind_is_brought_in_line(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+// graded: 2AB after 2AB.refused, chapter-2ab.md#hints
 /// A leader skips conflicting entries a term at a time, not one by one (section 5.3).
 ///
 /// Here, a follower that was cut off has 200 entries that must be replaced.

@@ -10,7 +10,7 @@ use crate::harness::world::{Lab, ScriptedPeers, Setup, World, expect};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#proposals
 /// A new leader appends an empty entry of its own term and sends it to all followers (section 8).
 ///
 /// Only entries of its own term can be committed by counting copies. All earlier entries are

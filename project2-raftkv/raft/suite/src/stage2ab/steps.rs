@@ -23,7 +23,7 @@ fn only_say(node: &mut Node, input: Input) -> Outcome {
     node.order(input).map(drop)
 }
 
-// graded: 2AB after 2AB.handle_append, chapter-2ab.md#beyond-the-paper
+// graded: 2AB after 2AB.handle_append, chapter-2ab.md#the-log
 /// A follower accepts an append that starts before its commit index.
 ///
 /// Such an append is late. The committed entries agree with every leader's log, so a refusal would
@@ -96,7 +96,7 @@ fn entries_are_in_the_log_before_they_are_written(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#replacing-entries
 /// Conflicting entries are replaced even if they are not on disk yet.
 ///
 /// They may be among the entries that no Ready has handed out, or at their border with the stored
@@ -128,7 +128,7 @@ fn conflicting_entries_are_replaced_even_if_unwritten(run: &mut World) -> Outcom
     Ok(())
 }
 
-// graded: 2AB after 2AB.open_term, chapter-2ab.md#replication
+// graded: 2AB after 2AB.open_term, chapter-2ab.md#proposals
 /// A new leader has an empty entry of its own term in its log at once, before anything is written
 /// (section 8).
 ///
@@ -141,7 +141,7 @@ fn a_leader_has_an_entry_of_its_own_at_once(run: &mut World) -> Outcome {
     expect::status(&mut node, "at last entry 3@5", why, |s| (s.last_index, s.last_term) == (3, 5))
 }
 
-// graded: 2AB after 2AB.open_term, chapter-2ab.md#replication, since 0.1.16
+// graded: 2AB after 2AB.open_term, chapter-2ab.md#proposals, since 0.1.16
 /// A leader opens its term with one empty entry, and adds none at later inputs.
 ///
 /// Hint: `settle` calls `open_term` after every input, as long as `opening` is set.
@@ -155,7 +155,7 @@ fn a_term_is_opened_once(run: &mut World) -> Outcome {
     expect::status(&mut node, "at last entry 1@1", why, |s| s.last_index == 1)
 }
 
-// graded: 2AB after 2AB.propose, chapter-2ab.md#replication
+// graded: 2AB after 2AB.propose, chapter-2ab.md#proposals
 /// A proposal is in the leader's log as soon as the leader has accepted it.
 ///
 /// Hint: do not wait for a tick or for the disk. `append_proposals` appends the entry and leaves
@@ -177,7 +177,7 @@ fn a_proposal_is_in_the_log_at_once(run: &mut World) -> Outcome {
     expect::status(&mut node, "at last entry 3@1", why, |s| (s.last_index, s.last_term) == (3, 1))
 }
 
-// graded: 2AB after 2AB.propose, chapter-2ab.md#replication, since 0.1.16
+// graded: 2AB after 2AB.propose, chapter-2ab.md#proposals, since 0.1.16
 /// A leader that has no room for all proposals of a message appends none of them.
 ///
 /// `ProposalDropped` promises that nothing was appended, so a retry must not execute one twice.
@@ -219,7 +219,7 @@ fn a_new_leader_sends_its_entry_to_all(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.send_append, chapter-2ab.md#the-idea, since 0.1.16
+// graded: 2AB after 2AB.send_append, chapter-2ab.md#replication, since 0.1.16
 /// The base of an append is the entry right before its first one, with that entry's own term.
 ///
 /// A follower accepts the append only if it has this entry.

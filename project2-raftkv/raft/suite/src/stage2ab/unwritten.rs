@@ -11,7 +11,7 @@ use crate::harness::world::{Lab, Setup, World, expect};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#beyond-the-paper, since 0.1.4
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log, since 0.1.4
 /// The answer to a late append acknowledges only entries that are known to agree with the leader's.
 ///
 /// Hint: which part of a follower's log is certainly in every leader's log?
@@ -40,7 +40,7 @@ fn replaced_entries_are_gone_before_the_next_ready(run: &mut World) -> Outcome {
     expect::some(&sent, "a refusal to n3", why, |m| m.to == 3 && m.reject).map(drop)
 }
 
-// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#the-log, since 0.1.4
+// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#replacing-entries, since 0.1.4
 /// Replacing entries does not change the term of the entry before them.
 ///
 /// Hint: cut the log at the conflict, and not one entry earlier. `base_term` belongs to the entry
@@ -54,7 +54,7 @@ fn the_entry_before_a_conflict_keeps_its_term(run: &mut World) -> Outcome {
     expect::log(&mut node, &[1, 5, 5], why)
 }
 
-// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log, since 0.1.4
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#replacing-entries, since 0.1.4
 /// A finished write makes exactly its own entries durable, whatever was appended since.
 ///
 /// Hint: the log may have grown since the write began. Only `maybe_persist` raises `persisted`, and
@@ -78,7 +78,7 @@ fn only_a_finished_write_makes_entries_durable(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.maybe_persist, chapter-2ac.md#several-writes-at-once, since 0.1.4
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#replacing-entries, since 0.1.4
 /// An entry that was replaced and has come back is not durable until it is written again.
 ///
 /// Hint: a cut lowers the durable index, and only a write after that cut raises it again. Compare
@@ -110,7 +110,7 @@ fn a_leader_counts_only_its_durable_entries(run: &mut World) -> Outcome {
     expect::commit(&mut node, 1, why)
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication, since 0.1.4
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#proposals, since 0.1.4
 /// A leader appends all proposals of a message, each with its type, its context and its data.
 ///
 /// Project 3 recognizes a change of members by the entry's type.
@@ -147,7 +147,7 @@ fn forwarded_proposals_are_appended_unchanged(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log, since 0.1.4
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#replacing-entries, since 0.1.4
 /// If two leaders append before one Ready, only the later leader's entries are written, even if
 /// they are fewer.
 ///
