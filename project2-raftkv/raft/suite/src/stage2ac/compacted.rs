@@ -70,7 +70,7 @@ fn an_empty_log_still_knows_its_last_term(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ab.md#beyond-the-paper
+// graded: 2AC after 2AC.on_persist, chapter-2ab.md#the-log
 /// A node accepts a late append whose entries it has already committed and compacted.
 ///
 /// The append was sent before the compaction. Its entries are committed, so both logs agree on

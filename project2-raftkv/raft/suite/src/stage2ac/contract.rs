@@ -57,7 +57,7 @@ fn waits_for_the_disk(
     )
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#what-waits-for-the-disk
 /// A vote leaves a node only after it is durable (figure 2).
 ///
 /// A vote that is sent and then forgotten in a crash could be given twice. So the answer waits in
@@ -76,7 +76,7 @@ fn a_vote_leaves_only_when_it_is_durable(run: &mut World) -> Outcome {
     })
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#send-first-write-later
 /// A candidate's vote requests leave only after its own vote is durable.
 ///
 /// Otherwise, it could forget that vote in a crash, and then vote for another candidate of the same
@@ -95,7 +95,7 @@ fn a_candidate_asks_only_when_its_own_vote_is_durable(run: &mut World) -> Outcom
     })
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#what-waits-for-the-disk
 /// An acknowledgement leaves a follower only after its entries are durable (figure 2: the log is
 /// persistent state).
 ///
@@ -119,7 +119,7 @@ fn an_acknowledgement_leaves_only_when_it_is_durable(run: &mut World) -> Outcome
     })
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#what-waits-for-the-disk
 /// A leader sends new entries to its followers without waiting for its own disk (thesis 10.2.1).
 ///
 /// All disks then write in parallel, which halves the latency of a write.

@@ -21,7 +21,7 @@ fn expect_vote_waits(taken: &Taken, why: &str) -> Outcome {
     )
 }
 
-// graded: 2AC after 2AC.ready, chapter-2ac.md#ready, since 0.1.4
+// graded: 2AC after 2AC.ready, chapter-2ac.md#what-waits-for-the-disk, since 0.1.4
 /// Every answer that grants a vote waits until that vote is durable.
 ///
 /// Hint: the driver must get the vote no later than the message that depends on it. Compare both
@@ -124,7 +124,7 @@ fn a_released_read_makes_a_ready(run: &mut World) -> Outcome {
     expect::read(&node, b"read", 1, why)
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ab.md#replication, since 0.1.4
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#taking-and-advancing, since 0.1.4
 /// Proposals that were handed out no longer count towards the limit of uncommitted bytes.
 ///
 /// Hint: `ready` records `raft.own_size`, and `stored` passes it to `raft.release`.

@@ -64,7 +64,7 @@ fn the_entries_to_apply_are_limited(run: &mut Tester) -> Outcome {
     )
 }
 
-// graded: 2AC after 2AC.ready, chapter-2ac.md#several-writes-at-once, since 0.1.16
+// graded: 2AC after 2AC.ready, chapter-2ac.md#taking-and-advancing, since 0.1.16
 /// If a driver drops a Ready, the next one has the same entries to apply.
 ///
 /// Otherwise the state machine would skip them.
@@ -95,7 +95,7 @@ fn a_failed_read_fails_the_ready(run: &mut Tester) -> Outcome {
     node.expect_storage_error(Input::TryReady, why, |_| false)
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready, since 0.1.12
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#several-writes-at-once, since 0.1.12
 /// If a durable entry cannot be read, `on_persist_ready` returns the storage's error.
 ///
 /// Hint: `on_persist_entries` and `maybe_persist` (stage 2AB) both return a `Result`.

@@ -48,7 +48,7 @@ fn on_disk(node: &Node, terms: &[u64], why: &str) -> Outcome {
     )
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#several-writes-at-once
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#taking-and-advancing
 /// Entries that arrive between taking and advancing a Ready are handed out in the next one.
 ///
 /// They were not in that Ready, so they are not stored with it. A node that considers them stored
@@ -89,7 +89,7 @@ fn entries_that_arrive_before_advance_are_in_the_next_ready(run: &mut World) -> 
     )
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#several-writes-at-once
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#taking-and-advancing
 /// Entries that are committed between taking and advancing a Ready are handed out in the next one.
 ///
 /// A node that considers them handed out never applies them. Its state then differs from the other
@@ -122,7 +122,7 @@ fn commits_that_arrive_before_advance_are_in_the_next_ready(run: &mut World) -> 
     Ok(())
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#several-writes-at-once
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#taking-and-advancing
 /// Entries that replace those of a Ready before it is advanced are still written.
 ///
 /// The storage then has the old entries, not the new ones. A node that compares only indexes never
@@ -142,7 +142,7 @@ fn an_entry_replaced_before_advance_is_written_again(run: &mut World) -> Outcome
     on_disk(&node, &[1, 3, 3], why)
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#several-writes-at-once
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#taking-and-advancing
 /// A term or a vote that changes between taking and advancing a Ready is written with the next one.
 ///
 /// The change was not in the first Ready. No message may leave until the new term or vote is
@@ -167,7 +167,7 @@ fn a_term_that_changes_before_advance_is_in_the_next_ready(run: &mut World) -> O
     )
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#several-writes-at-once, since 0.1.12
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#taking-and-advancing, since 0.1.12
 /// Messages and released reads that arise between taking and advancing a Ready are in the next one.
 ///
 /// Hint: `ready` *takes* the messages and read states. `stored` must not clear any.
@@ -193,7 +193,7 @@ fn calls_before_advance_lose_no_message_and_no_read(run: &mut World) -> Outcome 
     expect::read(&node, b"read", 1, why)
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#several-writes-at-once
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#taking-and-advancing
 /// If a driver drops a Ready, the next one contains the same data to store.
 ///
 /// A driver may do this after a failed write. Taking a Ready does not store it.
@@ -259,7 +259,7 @@ fn entries_that_come_after_a_ready_come_with_the_next(run: &mut World) -> Outcom
     expect::log(&mut node, &[1, 1, 1], "[1@1] arrived before a Ready, and [2..3@1] after it")
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#several-writes-at-once
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#taking-and-advancing
 /// Entries that are committed after a Ready, but before its entries are applied, come with the next
 /// one.
 ///
@@ -341,7 +341,7 @@ fn nothing_to_apply(node: &mut Node, mut last: u64, why: &str) -> Outcome<u64> {
     Ok(last)
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#several-writes-at-once
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#remember-only-the-index
 /// When a write finishes, entries that have since replaced the written ones do not count as
 /// durable.
 ///
