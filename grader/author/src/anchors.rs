@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use grader::model::steps::anchor;
+
 /// Returns the anchors of a chapter. The rules are those of mdBook and GitHub.
 pub fn anchors(text: &str) -> BTreeSet<String> {
     let mut anchors = BTreeSet::new();
@@ -22,32 +24,10 @@ pub fn anchors(text: &str) -> BTreeSet<String> {
         if heading.len() == line.len() || !heading.starts_with(' ') {
             continue;
         }
-        let slug = match heading.rsplit_once("{#") {
-            Some((_, id)) => id.trim_end().trim_end_matches('}').to_owned(),
-            None => slug(heading.trim()),
-        };
+        let slug = anchor(heading);
         let count = seen.entry(slug.clone()).or_default();
         anchors.insert(if *count == 0 { slug } else { format!("{slug}-{count}") });
         *count += 1;
     }
     anchors
-}
-
-fn slug(heading: &str) -> String {
-    let mut slug = String::new();
-    let mut in_target = false;
-    let mut before = ' ';
-    for c in heading.chars() {
-        // Only the text of a link becomes part of the anchor.
-        match (before, c) {
-            (']', '(') => in_target = true,
-            (_, ')') if in_target => in_target = false,
-            _ if in_target => {}
-            _ if c.is_alphanumeric() || c == '_' || c == '-' => slug.extend(c.to_lowercase()),
-            _ if c.is_whitespace() => slug.push('-'),
-            _ => {}
-        }
-        before = c;
-    }
-    slug
 }

@@ -242,7 +242,7 @@ impl Explain {
         text += &context.row("rule", &test.rule);
         text += &context.row("after", &test.after);
         text += &context.row("weight", &format!("{} of {}", test.weight, stage.weight()));
-        text += &context.row("read", &stage.reading(test));
+        text += &context.links(&stage.reading(test), &test.after, None);
         text += &context.command("run", &format!("cargo grade replay {} --seed 1", test.name));
         text += &match context.long_form(&test.name) {
             none if none.is_empty() && test.spot.is_none() => {

@@ -70,12 +70,12 @@ impl<'a> Builds<'a> {
             && !Results::load(self.workspace, self.course)?.has_built(self.course, &stage.package)
         {
             self.progress.interject(&format!(
-                "Stage {}: {}\n  first   {}\n  read    docs/src/{}\n\
+                "Stage {}: {}\n  first   {}\n  read    {}\n\
                  You can begin to read now. Its tests are being built, which is slow only once.\n\n",
                 stage.id,
                 stage.title,
                 self.holes.describe(hole),
-                stage.chapter
+                self.holes.reading(stage, hole)
             ));
         }
         Ok(())

@@ -13,6 +13,7 @@ use anyhow::Result;
 use crate::model::course::{Course, Hole, Stage};
 use crate::model::guesses::{self, Guesses};
 use crate::model::markers;
+use crate::model::steps::{self, Step};
 use crate::model::workspace::Workspace;
 use crate::model::{track, tree};
 
@@ -67,6 +68,7 @@ pub struct Holes {
     reference: BTreeMap<String, Vec<Spot>>,
     starter: bool,
     guesses: Guesses,
+    steps: BTreeMap<String, Step>,
 }
 
 impl Holes {
@@ -77,6 +79,7 @@ impl Holes {
     pub fn find(workspace: &Workspace, course: &Course) -> Result<Self> {
         let mut holes = Self::in_folders(workspace, workspace.student_folders(course)?.values())?;
         holes.guesses = Guesses::read(workspace);
+        holes.steps = steps::by_hole(workspace, course);
         // Some rules of the track have no function of their own. They wait for those before them.
         let mut earlier = None;
         for (_, rule) in course.holes().filter(|(_, hole)| track::is_rule(hole)) {
@@ -130,6 +133,17 @@ impl Holes {
     /// Returns the place of a hole, if its call or marker is still there.
     pub fn spot(&self, id: &str) -> Option<&Spot> {
         self.unwritten.get(id).or_else(|| self.reference.get(id)).and_then(|spots| spots.first())
+    }
+
+    /// Returns the step that has a hole, if its chapter has one.
+    pub(crate) fn step(&self, id: &str) -> Option<&Step> {
+        self.steps.get(id)
+    }
+
+    /// Returns the link to a hole's step, or else to its chapter.
+    pub(crate) fn reading(&self, stage: &Stage, hole: &Hole) -> String {
+        let chapter = || format!("docs/src/{}", stage.chapter);
+        self.step(&hole.id).map_or_else(chapter, |step| step.link.clone())
     }
 
     /// Iterates over the calls of unwritten holes.

@@ -5,7 +5,7 @@
 //! [`former_holes`] lists those that are given code now. [`track`] replaces the holes of Raft with
 //! a blank file. [`guides`] has the help for each hole, and [`guesses`] the likely holes of a
 //! failure. [`releases`] has what else an upgrade needs. [`markers`] finds the solutions in a file,
-//! and [`cut`] the code that they stand for.
+//! and [`cut`] the code that they stand for. [`steps`] reads which step of a chapter has a hole.
 //!
 //! [`workspace`] finds files and packages, and [`build_folders`] finds cargo's output. [`base`]
 //! stores a starter's original files, and [`given`] decides which of a student's files count.
@@ -29,6 +29,7 @@ pub mod markers;
 pub(crate) mod outline;
 pub mod private_tests;
 pub mod releases;
+pub mod steps;
 pub mod suggest;
 pub mod suites;
 pub mod track;

@@ -47,7 +47,7 @@ pub fn next(
         None => current(workspace, course, holes)?,
     };
     if hole.hints.is_empty() {
-        bail!("there is no hint for {} yet; read docs/src/{}", hole.id, stage.chapter);
+        bail!("there is no hint for {} yet; read {}", hole.id, holes.reading(stage, hole));
     }
     let file = workspace.scratch().join("hints.json");
     let mut shown: BTreeMap<String, usize> = fs::read(&file)
@@ -75,7 +75,7 @@ pub fn next(
     text += &if now < hole.hints.len() {
         format!("\n  Next hint: cargo grade hint {}\n", hole.id)
     } else {
-        format!("\n  That was the last hint. Read docs/src/{} next.\n", stage.chapter)
+        format!("\n  That was the last hint. Read {} next.\n", holes.reading(stage, hole))
     };
 
     if let (Some(folder), Ok(json)) = (file.parent(), serde_json::to_vec(&shown)) {

@@ -1,4 +1,4 @@
-//! `cargo grade list`: shows the stages, their holes and the student's progress. Runs no tests.
+//! `cargo grade list`: shows the stages, their steps and holes, and the progress. Runs no tests.
 
 use std::collections::BTreeSet;
 
@@ -6,6 +6,7 @@ use crate::grading::report::paint::Paint;
 use crate::grading::results::{Progress, Results};
 use crate::model::course::{Course, Hole, Stage};
 use crate::model::holes::{Holes, State};
+use crate::model::steps::Step;
 use crate::model::track;
 
 /// The known state of the holes.
@@ -36,14 +37,20 @@ pub fn render(course: &Course, stages: &[&Stage], known: &Known<'_>, paint: Pain
             count(stage.tests.len(), "test"),
             stage.chapter
         );
+        let mut step = None;
         for hole in &stage.holes {
+            if holes.step(&hole.id) != step {
+                step = holes.step(&hole.id);
+                text += &step_heading(stage, step, holes, paint);
+            }
+            let indent = if step.is_some() { "  " } else { "" };
             let mut state = state(stage, hole, known, paint);
             if current.is_some_and(|test| test.after == hole.id) {
                 state += &paint.bad(", has the first failure");
             }
             let place = holes.spot(&hole.id).map_or_else(|| hole.file.clone(), ToString::to_string);
             text += &format!(
-                "\n  hole {}  {state}  (about {} minutes)  {}\n",
+                "\n{indent}  hole {}  {state}  (about {} minutes)  {}\n",
                 hole.id,
                 hole.minutes,
                 paint.dim(place)
@@ -52,7 +59,7 @@ pub fn render(course: &Course, stages: &[&Stage], known: &Known<'_>, paint: Pain
             for test in stage.tests.iter().filter(|t| t.after == hole.id) {
                 let red = written && known.results.is_red(&test.name);
                 let mark = if red { format!("  {}", paint.bad("red")) } else { String::new() };
-                text += &format!("    {:>2}  {}{mark}\n", test.weight, test.name);
+                text += &format!("{indent}    {:>2}  {}{mark}\n", test.weight, test.name);
             }
         }
         let loose = stage.tests.iter().filter(|t| !stage.holes.iter().any(|h| h.id == t.after));
@@ -67,6 +74,17 @@ pub fn render(course: &Course, stages: &[&Stage], known: &Known<'_>, paint: Pain
         course.version
     ));
     text
+}
+
+/// The lines above the holes of a step. Its time counts only the holes of this stage.
+fn step_heading(stage: &Stage, step: Option<&Step>, holes: &Holes, paint: Paint) -> String {
+    let Some(Step { number, title, link, .. }) = step else {
+        return "\n  holes without a step\n".into();
+    };
+    let own = stage.holes.iter().filter(|hole| holes.step(&hole.id) == step);
+    let time = duration(own.map(|hole| hole.minutes).sum());
+    let head = paint.strong(format!("step {number}  {title}"));
+    format!("\n  {head}  (about {time})\n    {}\n", paint.dim(link))
 }
 
 /// The progress of a hole: written, compiles, and how many of its tests pass.

@@ -1,5 +1,5 @@
 //! Explains the first problem in a report: the rule, the failure, the two contradictory facts, the
-//! seed, the command that runs the test again, and the chapter to read.
+//! seed, the command that runs the test again, and the rule's section and the step to read.
 //!
 //! A report has one explanation, not one for each failure. The first repair often fixes the other
 //! failures too, and a page of errors teaches nothing. An unwritten hole is not a failure: its
@@ -11,7 +11,7 @@ use super::paint::Paint;
 use super::{Report, StageReport, Standing, TestReport};
 use crate::grading::verdict::{Status, World};
 use crate::grading::{last_call, lint, milestones};
-use crate::model::course::Course;
+use crate::model::course::{Course, Hole};
 use crate::model::holes::{Holes, State};
 use crate::model::track;
 use crate::student::list::count;
@@ -96,9 +96,9 @@ impl Context<'_> {
                 "the test gave no verdict, even when it ran again alone. It counts neither as passed nor as failed. To find an endless loop, start the test in a debugger, press Ctrl-C, and type bt. If your code is not the cause, ask your instructor",
             );
         }
-        if !undecided && !lint::is_about_determinism(&test.name) {
-            text += &self.row("hole", &self.guess(test));
-        }
+        let has_guess = !undecided && !lint::is_about_determinism(&test.name);
+        let likely = if has_guess { self.likely_holes(test) } else { Vec::new() };
+        text += &self.row("hole", &guess(&likely));
         let seed = outcome.seed.or(report.seed).unwrap_or(1);
         if outcome.seed.is_some() {
             text += &self.row("seed", &when(test));
@@ -118,7 +118,7 @@ impl Context<'_> {
         if track::replaces(&stage.id) && stage.failures().iter().all(is_storm) && is_storm(&test) {
             text += &self.command("short", "cargo grade play --explore");
         }
-        text += &self.row("read", &test.reading);
+        text += &self.links(&test.reading, &test.after, likely.first().copied());
         // After a panic, the panic message names the mistake. The hint would be about a different
         // mistake.
         let panicked = outcome.broke.starts_with("your code panicked");
@@ -141,17 +141,22 @@ impl Context<'_> {
         text
     }
 
-    /// Names the holes that are likely to have the mistake. Empty if there is no guess.
-    fn guess(&self, test: &TestReport) -> String {
+    /// Returns the holes that are likely to have the mistake, the likeliest first.
+    fn likely_holes(&self, test: &TestReport) -> Vec<&Hole> {
         // A storm needs all holes, so its last one says nothing about the mistake.
         let last = Some(test.after.as_str()).filter(|_| !test.is_storm());
-        let holes = self.holes.guess(self.course, &test.name, last);
-        let places: Vec<_> = holes.iter().map(|h| format!("{} in {}", h.id, h.file)).collect();
-        match &places[..] {
-            [] => String::new(),
-            [place] => format!("a guess: {place}"),
-            _ => format!("a guess, the likeliest first:\n{}", places.join("\n")),
-        }
+        self.holes.guess(self.course, &test.name, last)
+    }
+
+    /// The rows that link to a test's rule, and to the step of the `likely` hole. Without a guess,
+    /// the step is that of the test's last hole, `after`.
+    pub(crate) fn links(&self, reading: &str, after: &str, likely: Option<&Hole>) -> String {
+        let link = |id: &str| self.holes.step(id).map(|step| step.link.as_str());
+        // A test that names no section of its chapter has its rule in its own step.
+        let rule = link(after).filter(|own| own.split('#').next() == Some(reading));
+        let rule = rule.unwrap_or(reading);
+        let step = link(likely.map_or(after, |hole| &hole.id)).filter(|step| *step != rule);
+        self.row("read", rule) + &self.row("step", step.unwrap_or_default())
     }
 
     /// Lists the other failures of the stage by name. One of them may be easier to understand.
@@ -265,7 +270,9 @@ impl Context<'_> {
             text += &self.row("so far", &test.outcome.broke);
             text.extend(test.outcome.facts.iter().map(|fact| self.row("fact", fact)));
         }
-        text += &self.row("read", &test.reading);
+        // The test's own section may be a folded trap, which the student should meet first.
+        let step = task.and_then(|hole| self.holes.step(&hole.id));
+        text += &self.row("read", step.map_or(&test.reading, |step| &step.link));
         text += &self.command("again", &format!("cargo grade {}", stage.id.to_lowercase()));
         // Nothing is wrong yet, so leave the hint out. `cargo grade hint` starts with a question.
         text += &self.task(&test.name);
@@ -315,6 +322,16 @@ impl Context<'_> {
             out += &format!("  {}  {line}\n", self.paint.dim(format!("{label:<6}")));
         }
         out
+    }
+}
+
+/// Names the holes that are likely to have the mistake. Empty if there is no guess.
+fn guess(holes: &[&Hole]) -> String {
+    let places: Vec<_> = holes.iter().map(|h| format!("{} in {}", h.id, h.file)).collect();
+    match &places[..] {
+        [] => String::new(),
+        [place] => format!("a guess: {place}"),
+        _ => format!("a guess, the likeliest first:\n{}", places.join("\n")),
     }
 }
 
