@@ -1,9 +1,9 @@
 //! `cargo grade check`: finds mistakes in the course before students do.
 //!
 //! Each mistake is one line: the place, the problem, and how to fix it. The course file, the
-//! markers in the source, the book and the test suites must agree: each hole has a marker and a
-//! test, each test has a rule, and each anchor has a heading. A starter has no markers, so its
-//! calls of `hole(..)` are checked instead.
+//! markers in the source, the book and the test suites must agree: each hole has a marker, a test
+//! and a step, each test has a rule, and each anchor has a heading. A starter has no markers, so
+//! its calls of `hole(..)` are checked instead.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +25,7 @@ use grader::model::workspace::{COURSE, Workspace};
 use grader::student::upgrade::carried;
 use sim_base::harness::former_names;
 
-use super::storms;
+use super::{steps, storms};
 use crate::anchors::anchors;
 use crate::zoo;
 
@@ -62,9 +62,10 @@ pub fn check(workspace: &Workspace) -> Result<Vec<Complaint>> {
     // are normal there.
     if !Holes::find(workspace, &course)?.is_starter() {
         checker.strays(strays);
-        // The track has fewer tests.
+        // The track has fewer tests, and other holes.
         if !track::is_on(workspace) {
             checker.complaints.extend(zoo::guesses::check(workspace, &course));
+            checker.complaints.extend(steps::check(workspace, &course));
         }
     }
     let mut complaints = checker.complaints;

@@ -22,6 +22,7 @@ pub mod handout;
 pub mod ladder;
 pub mod similar;
 mod start;
+mod steps;
 mod storms;
 pub mod sweep;
 pub mod viva;

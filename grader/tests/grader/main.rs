@@ -40,6 +40,7 @@ mod resetting;
 mod running;
 mod similar;
 mod start;
+mod steps;
 mod structure;
 mod student;
 mod suites;
