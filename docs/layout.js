@@ -6,12 +6,51 @@ for (const code of document.querySelectorAll("main td code")) {
     code.replaceChildren(...parts.flatMap((part) => [part, document.createElement("wbr")]));
 }
 
-// Marks the tables and pictures that are too wide for a phone; see layout.css.
-window.addEventListener("load", () => {
+// Marks the tables and pictures that are too wide for a phone; see layout.css. They scroll, so a
+// keyboard must be able to reach them.
+function markWideBoxes() {
+    const mark = (box) => {
+        box.classList.add("wide");
+        box.tabIndex = 0;
+    };
     for (const box of document.querySelectorAll(".table-wrapper")) {
-        if (box.scrollWidth > box.clientWidth) box.classList.add("wide");
+        if (box.scrollWidth > box.clientWidth) mark(box);
     }
     for (const picture of document.querySelectorAll("main p img")) {
-        if (picture.naturalWidth > 620) picture.closest("p").classList.add("wide");
+        if (picture.naturalWidth > 620) mark(picture.closest("p"));
     }
+}
+
+// Returns the folded box directly below a heading or an anchor, if there is one.
+function boxBelow(target) {
+    // Markdown puts an anchor on a line of its own into a paragraph.
+    const isAnchor = (element) =>
+        element?.matches("a, p") && !element.textContent.trim() && !element.querySelector("img");
+    const isHeading = (element) => element?.matches("h1, h2, h3, h4, h5, h6");
+    let next = isAnchor(target.parentElement) ? target.parentElement : target;
+    while (isAnchor(next)) next = next.nextElementSibling;
+    if (isHeading(next)) next = next.nextElementSibling;
+    while (isAnchor(next)) next = next.nextElementSibling;
+    return next?.matches("details") ? next : null;
+}
+
+// A failed test links to the explanation of its trap, which is folded until then.
+function unfoldTarget() {
+    const isTarget = (element) => `#${encodeURI(element.id)}` === location.hash;
+    const target = [...document.querySelectorAll("main [id]")].find(isTarget);
+    if (!target) return;
+    const below = boxBelow(target);
+    const folded = [...document.querySelectorAll("details:not([open])")];
+    const boxes = folded.filter((box) => box === below || box.contains(target));
+    for (const box of boxes) box.open = true;
+    // Otherwise the browser has scrolled already, or has restored the reader's place.
+    if (boxes.length > 0) target.scrollIntoView();
+}
+
+window.addEventListener("load", () => {
+    markWideBoxes();
+    unfoldTarget();
 });
+window.addEventListener("hashchange", unfoldTarget);
+// A table in a folded box has no width yet.
+document.addEventListener("toggle", markWideBoxes, true);

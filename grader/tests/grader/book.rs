@@ -9,6 +9,7 @@
 mod comments;
 mod counts;
 mod holes;
+mod layout;
 mod shells;
 
 use std::collections::{BTreeMap, BTreeSet};
