@@ -11,6 +11,7 @@ mod counts;
 mod holes;
 mod layout;
 mod shells;
+mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
