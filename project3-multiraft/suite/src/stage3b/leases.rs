@@ -30,7 +30,7 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
         a_paused_leader_does_not_trust_its_lease,
         a_woken_leader_has_no_lease,
         a_split_ends_the_lease,
-        the_right_half_has_a_leader_at_once_with_leases,
+        the_new_region_has_a_leader_at_once_with_leases,
         a_split_keeps_the_promise_to_a_leader,
     )
 }
@@ -206,7 +206,7 @@ fn a_split_ends_the_lease(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// After a restart, a peer with leases must not vote or campaign for an election timeout, because
 /// it may have promised this to a leader. A new peer from a split has promised nothing.
-fn the_right_half_has_a_leader_at_once_with_leases(run: &mut Run<'_, Cluster>) -> Outcome {
+fn the_new_region_has_a_leader_at_once_with_leases(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::with(run, leased(StoreConfig::new(3, 3)))?;
     cluster.put(b"a", b"1")?;
     cluster.world.run_for(2 * SECOND)?;

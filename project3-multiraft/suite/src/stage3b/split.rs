@@ -234,7 +234,7 @@ fn both_halves_serve(run: &mut Run<'_, Cluster>) -> Outcome {
 /// The new region is the left half, because the right half keeps the old id. Its peer on that store
 /// campaigns immediately, and the others vote for it. Clients must not wait for an election
 /// timeout.
-fn the_right_half_has_a_leader_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
+fn the_new_region_has_a_leader_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     let leader = cluster.settle()?;
     cluster.add_goal(b"", Goal::Split(b"k".to_vec()));
