@@ -10,10 +10,6 @@ use std::process::ExitCode;
 use sim::harness::{run_suites, suite};
 
 fn main() -> ExitCode {
-    if let Some(code) = txn_suite::harness::play::answer_if_asked(adapters::subject::Store::default)
-    {
-        return code;
-    }
     run_suites(vec![
         suite(txn_suite::tests(), adapters::subject::Store::default),
         suite(txn_suite::stage4c::replicated::tests(), adapters::node::Node::default),

@@ -33,6 +33,8 @@ const NODE: &str = "project2-raftkv/own-raft/src/node.rs";
 const JUDGE: &str = "own-raft-judge";
 const CHAPTER: &str = "own-raft.md";
 const STORE: &str = "project2-raftkv/Cargo.toml";
+const GAME: &str = "project2-raftkv/raft/game/Cargo.toml";
+const GAME_MAIN: &str = "project2-raftkv/raft/game/src/main.rs";
 
 /// The sources of the course's Raft.
 pub const CORE_SOURCES: &str = "project2-raftkv/raft/src/";
@@ -41,8 +43,15 @@ pub const CORE_SOURCES: &str = "project2-raftkv/raft/src/";
 const STAGES: [&str; 4] = ["2AA", "2AB", "2AC", "2CA"];
 
 /// The changes that put the reference on the track: a file, a text in it, and its replacement.
-const SWITCH: [(&str, &str, &str); 5] = [
+const SWITCH: [(&str, &str, &str); 8] = [
     (STORE, "\n[dependencies]\n", "\n[dependencies]\nownraft = { path = \"own-raft\" }\n"),
+    (GAME, "\nprost.", "\nownraft = { path = \"../../own-raft\" }\nprost."),
+    (GAME_MAIN, "../../tests/", "../../../own-raft/tests/"),
+    (
+        GAME_MAIN,
+        "let node = InProcess(adapters::subject::Node::",
+        "raft_suite::harness::notation::use_names_of_own_raft();\n    let node = InProcess(adapters::Subject::",
+    ),
     (
         "project2-raftkv/src/node.rs",
         "= raftcore::RawNode<PeerStorage>;",

@@ -7,7 +7,7 @@ mod adapters;
 
 use std::process::ExitCode;
 
-use raft_suite::harness::{counts, play};
+use raft_suite::harness::counts;
 use sim::harness::{run_suites, suite};
 
 /// The track names its tests in quotes, and then those that it leaves out.
@@ -16,7 +16,7 @@ const TRACK: &str = include_str!("../track.toml");
 fn main() -> ExitCode {
     raft_suite::harness::notation::use_names_of_own_raft();
     let node = adapters::Subject::default;
-    if let Some(code) = counts::print_if_asked(node).or_else(|| play::answer_if_asked(node)) {
+    if let Some(code) = counts::print_if_asked(node) {
         return code;
     }
     let (listed, _) = TRACK.split_once("[left-out]").expect("track.toml ends with this table");

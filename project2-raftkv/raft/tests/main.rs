@@ -7,12 +7,12 @@ mod adapters;
 
 use std::process::ExitCode;
 
-use raft_suite::harness::{counts, play};
+use raft_suite::harness::counts;
 use sim::harness::{run_suites, suite};
 
 fn main() -> ExitCode {
     let node = adapters::subject::Node::default;
-    if let Some(code) = counts::print_if_asked(node).or_else(|| play::answer_if_asked(node)) {
+    if let Some(code) = counts::print_if_asked(node) {
         return code;
     }
     run_suites(vec![

@@ -14,6 +14,9 @@ pub struct Board {
     pub moves: Vec<String>,
     /// The form of each move of the game, and its meaning.
     pub help: Vec<(String, String)>,
+    /// The same state for the page. Each game has its own form.
+    #[serde(default)]
+    pub picture: serde_json::Value,
 }
 
 /// A list with a title, such as the nodes or a column family.
@@ -57,7 +60,7 @@ impl Board {
     pub fn new(moves: Vec<String>, help: &[(&str, &str)]) -> Self {
         let help = help.iter().chain(&[("show", "prints the state in the middle of a script")]);
         let help = help.map(|&(form, meaning)| (form.into(), meaning.into())).collect();
-        Board { panels: Vec::new(), moves, help }
+        Board { moves, help, ..Board::default() }
     }
 
     /// Adds a panel. Of a long list, it shows the beginning.

@@ -60,6 +60,8 @@ pub struct Request {
     pub walks: u64,
     /// The seed of those walks.
     pub seed: u64,
+    /// Continues after a broken rule, as a puzzle does.
+    pub goes_on: bool,
 }
 
 impl Request {
@@ -81,6 +83,12 @@ pub struct Played {
     pub stop: Option<Stop>,
     /// The events as JSON lines, if the request asked for them.
     pub trace: String,
+    /// The first violation of each rule, if the script went on after them.
+    #[serde(default)]
+    pub broken: Vec<Stop>,
+    /// The first wrong answer that a client got in such a script.
+    #[serde(default)]
+    pub harm: Option<Stop>,
 }
 
 /// One move of a script.

@@ -1,4 +1,4 @@
-//! The command `--play DIR` of a test program, through which a front end reaches a student's code.
+//! The command `--play DIR` of a game's program, through which a front end reaches a student's code.
 //!
 //! The request and the answer are files, because that code may print anything.
 

@@ -19,7 +19,8 @@ pub struct Script {
 }
 
 impl Script {
-    /// Reads a script. `#` begins a comment. Letter case, commas and arrows (`->`) have no meaning.
+    /// Reads a script. `#` begins a comment. Letter case, commas, arrows (`->`) and a prompt (`>`)
+    /// have no meaning.
     ///
     /// # Errors
     /// The script is beyond a limit, or has a character that a terminal would execute.
@@ -38,7 +39,7 @@ impl Script {
             let (code, comment) = text.split_once('#').unwrap_or((text, ""));
             comments.extend(Some(comment.trim().to_owned()).filter(|text| !text.is_empty()));
             let code = code.to_lowercase().replace("->", " ").replace(',', " ");
-            let words: Vec<&str> = code.split_whitespace().collect();
+            let words: Vec<&str> = code.trim_start_matches('>').split_whitespace().collect();
             if words.is_empty() {
                 continue;
             }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use proto::kvrpcpb::{KeyError, LockInfo, Op, PrewriteRequest, ResolveLockRequest, ScanRequest};
+use proto::kvrpcpb::{
+    CheckTxnStatusRequest, KeyError, LockInfo, Op, PrewriteRequest, ResolveLockRequest, ScanRequest,
+};
 use sim::failure::Outcome;
 use sim::play::{Row, Stop};
 
@@ -19,22 +21,28 @@ const LONG: usize = 300;
 
 const OK: &str = "ok";
 
+/// Returns true if the locks of the transaction that began at `start` have expired at `now`.
+pub fn has_expired(start: Ts, now: Ts) -> bool {
+    // The low 18 bits of a timestamp count within a millisecond.
+    (start >> 18) + TTL < now >> 18
+}
+
 /// A client with its current or last transaction.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Client {
     pub name: String,
     /// Each timestamp is 0 until it is taken.
-    start_ts: Ts,
-    commit_ts: Ts,
+    pub start_ts: Ts,
+    pub commit_ts: Ts,
     /// The first key is the primary.
-    changes: Vec<(String, Change)>,
+    pub changes: Vec<(String, Change)>,
     /// The places in `changes` that have passed each phase.
-    prewritten: BTreeSet<usize>,
-    committed: BTreeSet<usize>,
+    pub prewritten: BTreeSet<usize>,
+    pub committed: BTreeSet<usize>,
     /// The last lock of another transaction that was in the way.
-    blocker: Option<LockInfo>,
+    pub blocker: Option<LockInfo>,
     /// `committed`, `rolled back` or `dead`.
-    end: Option<&'static str>,
+    pub end: Option<&'static str>,
 }
 
 impl Client {
@@ -235,6 +243,9 @@ impl Client {
     fn check(&mut self, shared: &mut Shared, resolves: bool) -> Outcome<String> {
         let lock = self.blocker.clone().unwrap_or_default();
         let request = world::check(&lock.primary_lock, lock.lock_version, shared.now);
+        // A primary that has not arrived counts as missing only when the lock in hand has expired.
+        let rollback_if_not_exist = has_expired(lock.lock_version, shared.now);
+        let request = CheckTxnStatusRequest { rollback_if_not_exist, ..request };
         let status = shared.store.call(&request)?;
         expect_ok("checking a primary", &status.error)?;
         if status.lock_ttl > 0 {

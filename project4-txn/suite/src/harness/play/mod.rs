@@ -1,17 +1,23 @@
-//! Transactions that a person drives by hand: the second game of `cargo grade play`.
+//! Transactions that a person drives by hand: the engine of the second game of `cargo grade play`.
 //!
 //! The store is that of stages 4A to 4C. The [clients](client) belong to the game, so it needs no
 //! stage 4D, and can stop between any two requests. A [model] judges the store's answers.
 //!
 //! Timestamps are 10, 20, 30 and so on. Their high bits are milliseconds, so `wait` jumps to the
 //! next million: almost 4 ms, which is longer than these locks live.
+//!
+//! The crate `txn-game` adds explanations and the picture. It stands apart, so that `cargo grade` does
+//! not compile it. The hidden items are public only for that crate, and may change.
 
-mod client;
-mod model;
+#[doc(hidden)]
+pub mod client;
+#[doc(hidden)]
+pub mod model;
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
+use sim::failure::Outcome;
 use sim::harness::Run;
 use sim::link::{InProcess, Launch};
 use sim::play::{self, Board, Game, Played, Request, Stop, Watch, process, replay};
@@ -19,7 +25,7 @@ use sim::seam::Subject;
 
 use crate::harness::protocol::Txn;
 use crate::harness::rows::{Row, Ts, text};
-use crate::harness::world::{Store, committed};
+use crate::harness::world::{Store, World, committed};
 use client::Client;
 use model::Model;
 
@@ -54,11 +60,12 @@ const HELP: &[(&str, &str)] = &[
 const MAX_CLIENTS: usize = 8;
 
 /// The store, and all else that the clients share.
-struct Shared<'w, 'a> {
+#[doc(hidden)]
+pub struct Shared<'w, 'a> {
     store: Store<'w, 'a>,
-    model: Model,
+    pub model: Model,
     /// The last timestamp of the oracle.
-    now: Ts,
+    pub now: Ts,
 }
 
 impl Shared<'_, '_> {
@@ -68,31 +75,24 @@ impl Shared<'_, '_> {
     }
 }
 
-struct Transactions<'w, 'a> {
-    shared: Shared<'w, 'a>,
-    clients: Vec<Client>,
+#[doc(hidden)]
+pub struct Transactions<'w, 'a> {
+    pub shared: Shared<'w, 'a>,
+    pub clients: Vec<Client>,
     /// The storage after the last move.
-    rows: Vec<Row>,
-    last_answer: String,
+    pub rows: Vec<Row>,
+    pub last_answer: String,
 }
 
 /// Plays a script on the store that `launch` starts.
 pub fn play(launch: &dyn Launch<Txn>, request: &Request, watch: &mut dyn Watch) -> Played {
     let run = Run::new(1, "play", launch);
     let mut run = if request.trace { run.thorough() } else { run };
-    let played = replay(&request.script, watch, || {
-        let shared = Shared { store: Store::in_memory(&mut run)?, model: Model::default(), now: 0 };
-        Ok(Transactions {
-            shared,
-            clients: Vec::new(),
-            rows: Vec::new(),
-            last_answer: String::new(),
-        })
-    });
+    let played = replay(&request.script, watch, || Transactions::new(&mut run));
     played.with_trace(run.findings().trace.clone())
 }
 
-/// Answers `cargo grade play` with the store that `subject` creates, if it has started this program.
+/// Answers `--play DIR` with the store that `subject` creates, if those are the program's arguments.
 pub fn answer_if_asked<S: Subject<Txn> + 'static>(subject: fn() -> S) -> Option<ExitCode> {
     process::answer_if_asked(&|request, watch| play(&InProcess(subject), request, watch))
 }
@@ -143,7 +143,18 @@ impl Game for Transactions<'_, '_> {
     }
 }
 
-impl Transactions<'_, '_> {
+impl<'w, 'a> Transactions<'w, 'a> {
+    /// Starts an empty store.
+    pub fn new(run: &'w mut World<'a>) -> Outcome<Self> {
+        let shared = Shared { store: Store::in_memory(run)?, model: Model::default(), now: 0 };
+        Ok(Transactions {
+            shared,
+            clients: Vec::new(),
+            rows: Vec::new(),
+            last_answer: String::new(),
+        })
+    }
+
     fn name_clients(&mut self, names: &[&str]) -> Result<(), Stop> {
         let is_verb = |name: &&str| {
             *name == "show"

@@ -3,6 +3,7 @@
 //! [`sim::isolation`] must guess the order of transactions from lists. A game knows all timestamps,
 //! so it can judge any value, and scans too.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use sim::failure::{Failure, Outcome};
@@ -37,9 +38,11 @@ pub struct Model {
     versions: BTreeMap<String, BTreeMap<Ts, Change>>,
     /// The commit timestamp of each decided transaction, or 0 for a rollback.
     decisions: BTreeMap<Ts, Ts>,
-    reads: Vec<Read>,
+    pub reads: Vec<Read>,
     /// The way in which a client has left the protocol. The store is not to blame after that.
     pub misuse: Option<&'static str>,
+    /// If this is set, the broken promises are collected here, and the move continues.
+    pub objections: Option<RefCell<Vec<Failure>>>,
 }
 
 /// Formats pairs: `alice=90 bob=110`.
@@ -126,6 +129,12 @@ impl Model {
     }
 
     fn object(&self, rule: &str, fact: String, contradiction: String) -> Outcome {
-        if self.misuse.is_some() { Ok(()) } else { Err(Failure::broke(rule, fact, contradiction)) }
+        let failure = Failure::broke(rule, fact, contradiction);
+        match &self.objections {
+            _ if self.misuse.is_some() => {}
+            Some(objections) => objections.borrow_mut().push(failure),
+            None => return Err(failure),
+        }
+        Ok(())
     }
 }

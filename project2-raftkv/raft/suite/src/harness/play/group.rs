@@ -1,9 +1,10 @@
 //! The nodes, their disks and the network of a game. They execute the moves, under the monitors.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::rc::Rc;
 
 use proto::eraftpb::MessageType;
-use sim::failure::Outcome;
+use sim::failure::{Failure, Outcome};
 use sim::play::Stop;
 
 use super::moves::{Action, Fate, Kind, Move, Pick, Setting, Stage};
@@ -56,6 +57,20 @@ pub struct Read {
     pub index: Option<u64>,
 }
 
+/// A moment in the life of a message.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Event {
+    Sent,
+    Arrives,
+    /// The receiver has no more Readys.
+    Handled,
+    /// `dropped`, `down` or `the link is cut`.
+    Lost(&'static str),
+}
+
+/// Is called at each [`Event`] of a move.
+pub type Observer = Rc<dyn Fn(&Group<'_>, Event, &Packet)>;
+
 /// A group in which nothing happens without a move.
 pub struct Group<'l> {
     lab: &'l Lab<'l>,
@@ -73,6 +88,9 @@ pub struct Group<'l> {
     pub cut: BTreeSet<(u64, u64)>,
     pub reads: Vec<Read>,
     proposals: u64,
+    observer: Option<Observer>,
+    /// True if a `run` continues after a broken rule.
+    goes_on: bool,
 }
 
 impl Flight {
@@ -125,6 +143,8 @@ impl<'l> Group<'l> {
             cut: BTreeSet::new(),
             reads: Vec::new(),
             proposals: 0,
+            observer: None,
+            goes_on: false,
         };
         group.monitors.start(&group.nodes)?;
         (1..=group.start.size).try_for_each(|id| group.settle(id))?;
@@ -246,6 +266,22 @@ impl<'l> Group<'l> {
         Ok(None)
     }
 
+    /// Works like [`Group::make`], but finishes an event that breaks rules, and returns those too.
+    pub fn make_observed(
+        &mut self,
+        next: &Move,
+        observer: Observer,
+        goes_on: bool,
+    ) -> (Result<Option<String>, Stop>, Vec<Failure>) {
+        (self.observer, self.goes_on) = (Some(observer), goes_on);
+        self.lab.objections.replace(Some(Vec::new()));
+        (self.make(next), self.lab.objections.take().unwrap_or_default())
+    }
+
+    fn observe(&self, event: Event, packet: &Packet) {
+        self.observer.iter().for_each(|observer| observer(self, event, packet));
+    }
+
     fn act(&mut self, id: u64, action: Action) -> Outcome<Option<String>> {
         match action {
             Action::Timeout => return self.order(id, Input::Campaign),
@@ -305,6 +341,9 @@ impl<'l> Group<'l> {
             }
             delivered.push(self.flights[at].packet.clone());
             self.decide(at, Fate::Deliver)?;
+            if !self.goes_on && self.lab.objections.borrow().iter().flatten().next().is_some() {
+                break;
+            }
         }
         Ok(())
     }
@@ -333,15 +372,18 @@ impl<'l> Group<'l> {
             self.lose(&flight, if fate == Fate::Drop { "dropped" } else { "down" });
             return Ok(());
         }
+        self.observe(Event::Arrives, &flight.packet);
         self.node(to).deliver(&flight.packet)?;
         self.settle(to)?;
+        self.observe(Event::Handled, &flight.packet);
         if flight.reports {
             self.order(from, Input::ReportSnapshot(to, true))?;
         }
         Ok(())
     }
 
-    fn lose(&mut self, flight: &Flight, why: &str) {
+    fn lose(&mut self, flight: &Flight, why: &'static str) {
+        self.observe(Event::Lost(why), &flight.packet);
         self.lab.tell(|trace, now| trace.lost(now, &flight.packet, why));
         if flight.reports {
             self.driver(flight.link().0).lost_snapshots.push(flight.link().1);
@@ -361,14 +403,14 @@ impl<'l> Group<'l> {
         loop {
             let status = self.node(id).status()?;
             self.statuses.insert(id, status.clone());
-            self.monitors.on_status(when, id, &status)?;
+            self.lab.judge(self.monitors.on_status(when, id, &status))?;
             let driver = &self.drivers[&id];
             if driver.writes.front().is_some_and(|write| !(driver.is_held && write.has_data)) {
                 self.finish(id)?;
                 continue;
             }
             let Some(taken) = self.node(id).ready()? else {
-                return self.monitors.on_rest(when, &self.nodes, id, &status);
+                return self.lab.judge(self.monitors.on_rest(when, &self.nodes, id, &status));
             };
             for (index, context) in &taken.reads {
                 let place = String::from_utf8_lossy(context).parse::<usize>().ok();
@@ -376,7 +418,7 @@ impl<'l> Group<'l> {
                     read.index = Some(*index);
                 }
             }
-            self.monitors.on_ready(when, &self.nodes, id, &status, &taken)?;
+            self.lab.judge(self.monitors.on_ready(when, &self.nodes, id, &status, &taken))?;
             let restored = taken.snapshot.and_then(|s| s.metadata).map(|place| place.index);
             self.driver(id).writes.push_back(Write {
                 number: taken.number,
@@ -398,7 +440,8 @@ impl<'l> Group<'l> {
 
     fn post(&mut self, id: u64, packets: Vec<Packet>) -> Outcome {
         for packet in packets {
-            self.monitors.on_leave(self.lab.when(), &self.nodes, &packet)?;
+            self.lab.judge(self.monitors.on_leave(self.lab.when(), &self.nodes, &packet))?;
+            self.observe(Event::Sent, &packet);
             let reports = packet.kind() == MessageType::MsgSnapshot && packet.msg.from == id;
             self.send(Flight { packet, reports });
         }

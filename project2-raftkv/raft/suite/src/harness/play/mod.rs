@@ -1,4 +1,4 @@
-//! A Raft group that a person drives by hand: the first game of `cargo grade play`.
+//! A Raft group that a person drives by hand: the engine of the first game of `cargo grade play`.
 //!
 //! Nothing happens by itself here. No timer runs, and a message stays in flight until a move
 //! delivers or drops it. The nodes and the monitors are those of the graded tests.
@@ -10,11 +10,16 @@
 //!
 //! A move names a message by its link and its kind, and not by a number. So most scripts work with
 //! any design of Raft, and still work after a line is removed.
+//!
+//! The crate `raft-game` adds clients, timers, explanations and the picture. It stands apart, so that
+//! `cargo grade` does not compile it. Two modules are public only for that crate, and may change.
 
 mod board;
 mod explore;
-mod group;
-mod moves;
+#[doc(hidden)]
+pub mod group;
+#[doc(hidden)]
+pub mod moves;
 
 use std::process::ExitCode;
 
@@ -47,7 +52,7 @@ pub fn play(launch: &dyn Launch<RaftNode>, request: &Request, watch: &mut dyn Wa
     found.map_or(played, |script| once(&script, watch))
 }
 
-/// Answers `cargo grade play` with the nodes that `subject` creates, if it has started this program.
+/// Answers `--play DIR` with the nodes that `subject` creates, if those are the program's arguments.
 pub fn answer_if_asked<S: Subject<RaftNode> + 'static>(subject: fn() -> S) -> Option<ExitCode> {
     process::answer_if_asked(&|request, watch| play(&InProcess(subject), request, watch))
 }

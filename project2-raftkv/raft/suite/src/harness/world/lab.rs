@@ -6,7 +6,7 @@ use std::fmt;
 use std::rc::Rc;
 
 use sim::coverage::Coverage;
-use sim::failure::Outcome;
+use sim::failure::{Failure, Outcome};
 use sim::harness::Run;
 use sim::link::Link;
 use sim::rng::Rng;
@@ -47,6 +47,8 @@ pub struct Lab<'w> {
     recorder: RefCell<Recorder>,
     /// The node and the input at which a call has failed or panicked, in words.
     failed_call: RefCell<Vec<String>>,
+    /// In a game, the broken rules are collected here, and the move continues.
+    pub(crate) objections: RefCell<Option<Vec<Failure>>>,
 }
 
 impl<'w> Lab<'w> {
@@ -74,7 +76,19 @@ impl<'w> Lab<'w> {
             clock: Cell::new(None),
             recorder,
             failed_call: RefCell::default(),
+            objections: RefCell::default(),
         }
+    }
+
+    /// Returns the result of a check, unless a game collects the broken rules.
+    pub(crate) fn judge(&self, check: Outcome) -> Outcome {
+        check.or_else(|failure| match &mut *self.objections.borrow_mut() {
+            Some(objections) => {
+                objections.push(failure);
+                Ok(())
+            }
+            None => Err(failure),
+        })
     }
 
     /// Starts a node in the state that `setup` describes.

@@ -274,7 +274,7 @@ impl<'l> Node<'l> {
         };
         let mut taken = self.decoded(out)?;
         self.lab.leave(&mut taken.messages);
-        self.discipline.on_ready(&self.disk, &taken)?;
+        self.lab.judge(self.discipline.on_ready(&self.disk, &taken))?;
         self.taken = Some(taken.clone());
         self.readys += 1;
         if self.readys > SMALL_READYS {
@@ -514,7 +514,7 @@ impl<'l> Node<'l> {
             other => return Err(nonsense(Some(&other))),
         };
         self.lab.note(status.term << 32 | status.committed);
-        self.discipline.on_status(&status)?;
+        self.lab.judge(self.discipline.on_status(&status))?;
         Ok(status)
     }
 
