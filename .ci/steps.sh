@@ -215,7 +215,10 @@ windows.types() {
 }
 
 book.build() { .ci/platforms book; }
-book.chromium() { other_tests --test play -- --ignored; }
+book.chromium() {
+    npm install --silent --no-audit --no-fund --prefix "$logs/axe" "axe-core@$AXE"
+    TINYKV_AXE=$logs/axe/node_modules/axe-core/axe.min.js other_tests --test play -- --ignored
+}
 
 archives.release() {
     mkdir "$logs/release"

@@ -7,6 +7,7 @@
 //! puzzles' mistakes, each behind a switch.
 
 mod exports;
+mod puzzle;
 mod switch;
 
 #[allow(dead_code, reason = "a game needs only one of the subjects")]
@@ -23,20 +24,17 @@ mod project4 {
 
 use serde::{Deserialize, Serialize};
 use sim::link::InProcess;
-use sim::play::{Cause, Played, Request, Script};
+use sim::play::{Played, Request, Script};
+
+use puzzle::{Puzzle, Verdict};
 
 #[derive(Deserialize)]
 struct Question {
     request: Request,
     puzzle: Option<Puzzle>,
-}
-
-/// The parts of a puzzle that decide. `puzzles.toml` describes them.
-#[derive(Deserialize)]
-struct Puzzle {
-    bug: String,
-    breaks: String,
-    explanation: String,
+    /// Plays a puzzle's script on the unchanged code, without a verdict.
+    #[serde(default)]
+    with_rule: bool,
 }
 
 #[derive(Serialize)]
@@ -46,48 +44,41 @@ struct Answer {
     verdict: Option<Verdict>,
 }
 
-#[derive(Serialize)]
-struct Verdict {
-    won: bool,
-    text: String,
-}
-
 /// Plays the script of a question. The question and the answer are JSON.
 ///
 /// # Panics
 /// The question is malformed, or this build lacks the puzzle's mistake.
 pub fn answer(question: &[u8]) -> Vec<u8> {
-    let Question { request, puzzle } = serde_json::from_slice(question).expect("a question");
-    let played = play(&request, puzzle.as_ref().map(|puzzle| &*puzzle.bug));
-    let verdict = puzzle.map(|puzzle| puzzle.judge(&request, &played));
+    let Question { mut request, puzzle, with_rule } =
+        serde_json::from_slice(question).expect("a question");
+    // In a puzzle, a `stage` line still counts, because it can decide which messages there are.
+    if puzzle.is_none() {
+        request.script = without_stages(&request.script);
+    }
+    let (played, verdict) = match puzzle.filter(|_| !with_rule) {
+        Some(puzzle) => puzzle.play(request),
+        None => (play(&request, None), None),
+    };
     serde_json::to_vec(&Answer { played, verdict }).expect("an answer is plain data")
+}
+
+/// Raises each `stage` line to the last stage. The reference is complete, and its reader has no code.
+fn without_stages(script: &str) -> String {
+    let text = script.replace("\r\n", "\n");
+    let mut lines: Vec<&str> = text.split(['\n', '\r']).collect();
+    for step in Script::parse(script).unwrap_or_default().steps {
+        if ["stage 2aa", "stage 2ab", "stage 2ac"].contains(&&*step.text) {
+            lines[step.line - 1] = "stage 2ca";
+        }
+    }
+    lines.join("\n")
 }
 
 fn play(request: &Request, bug: Option<&str>) -> Played {
     switch::select(bug);
     if Script::parse(&request.script).is_ok_and(|script| script.is_about_transactions()) {
-        let store = InProcess(project4::subject::Store::default);
-        txn_suite::harness::play::play(&store, request, &mut ())
+        txn_game::play(&InProcess(project4::subject::Store::default), request, &mut ())
     } else {
-        let node = InProcess(project2::subject::Node::default);
-        raft_suite::harness::play::play(&node, request, &mut ())
-    }
-}
-
-impl Puzzle {
-    /// A script wins if it reaches the goal without the rule, and does not with it.
-    fn judge(&self, request: &Request, without_rule: &Played) -> Verdict {
-        let reaches_goal = |played: &Played| {
-            let broken = played.stop.as_ref().filter(|stop| stop.cause == Cause::Broke);
-            broken.is_some_and(|stop| stop.what.contains(&self.breaks))
-        };
-        let why = match without_rule.stop.as_ref().map(|stop| stop.cause) {
-            None => "no promise is broken yet",
-            Some(Cause::Wrong | Cause::Unexpected) => "the script stops before the goal",
-            _ if !reaches_goal(without_rule) => "something broke, but the goal is different",
-            _ if reaches_goal(&play(request, None)) => "the same happens with the rule",
-            _ => return Verdict { won: true, text: format!("Solved. {}", self.explanation) },
-        };
-        Verdict { won: false, text: format!("Not solved: {why}.") }
+        raft_game::play(&InProcess(project2::subject::Node::default), request, &mut ())
     }
 }

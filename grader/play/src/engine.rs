@@ -1,4 +1,4 @@
-//! Builds a test program, and has it play a script in a process of its own.
+//! Builds the program of a game, and has it play a script in a process of its own.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -46,7 +46,18 @@ pub struct Answer {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Verdict {
     pub won: bool,
+    /// 1 for the goal, and 2 if a client is wronged.
+    pub stars: u8,
     pub text: String,
+    pub fork: Option<Fork>,
+}
+
+/// The first move of a winning script that goes differently with the rule.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Fork {
+    pub line: usize,
+    /// The effects of that move and of the later ones, with the rule.
+    pub with_rule: Vec<String>,
 }
 
 impl Answer {
@@ -64,7 +75,7 @@ pub struct Engine {
     /// A puzzle, which is played in place of that code.
     pub judge: Option<Judge>,
     plain: bool,
-    /// The test program of each package that is built.
+    /// The program of each game that is built.
     programs: BTreeMap<&'static str, PathBuf>,
 }
 
@@ -101,7 +112,7 @@ impl Engine {
     /// Plays a script. It is an error if the code does not compile.
     pub fn play(&mut self, mut request: Request) -> Result<Answer> {
         if let Some(judge) = &self.judge {
-            return judge.play(&request);
+            return judge.play(&request, false);
         }
         let script = match Script::parse(&request.script) {
             Ok(script) => script,
@@ -132,7 +143,7 @@ impl Engine {
             return Ok(Answer { played: serde_json::from_slice(&answer)?, printed, verdict: None });
         }
         let moves = moves()
-            .with_context(|| format!("the test program cannot play: {}", finished.stderr))?;
+            .with_context(|| format!("the game's program cannot play: {}", finished.stderr))?;
         let what = if finished.timed_out {
             format!(
                 "your code did not return within {} s; look for an endless loop",
@@ -172,18 +183,22 @@ impl Engine {
     }
 
     fn program(&mut self, script: &Script) -> Result<PathBuf> {
-        let raft = if track::is_on(&self.workspace) { "ownraft" } else { "raftcore" };
-        let package = if script.is_about_transactions() { "txn" } else { raft };
+        let (package, name, project) = if script.is_about_transactions() {
+            ("txn-game", "play-txn", 4)
+        } else {
+            ("raft-game", "play-raft", 2)
+        };
         if !self.programs.contains_key(package) {
             let folder = self.workspace.packages()?.remove(package);
             let folder =
-                folder.with_context(|| format!("this workspace has no package {package}"))?;
+                folder.with_context(|| format!("this workspace lacks project {project}"))?;
             let folder = self.workspace.root.join(folder);
-            let wanted = Wanted { tests: [package.to_owned()].into(), ..Wanted::default() };
+            let wanted =
+                Wanted { judges: [(package.into(), name.into())].into(), ..Wanted::default() };
             let built =
                 cargo_build::build(&self.workspace, &wanted, false, &Progress::detect(self.plain))?;
-            let program = built.test_program(&folder);
-            let error = || anyhow!("{package} does not compile:\n\n{}", built.errors_for(&folder));
+            let program = built.judge(name);
+            let error = || anyhow!("your code does not compile:\n\n{}", built.errors_for(&folder));
             self.programs.insert(package, program.ok_or_else(error)?.to_owned());
         }
         Ok(self.programs[package].clone())

@@ -3,9 +3,12 @@
 use std::collections::BTreeMap;
 
 use grader::grading::report::explain::Context;
-use sim::play::{Board, Cause};
+use sim::play::{Board, Cause, Played, Stop};
 
-use crate::engine::{Answer, Engine};
+use crate::engine::{Answer, Engine, Fork};
+
+/// The number of moves that are shown with and without a puzzle's rule.
+const COMPARED: usize = 12;
 
 /// Returns the explanation and the code's own output. Both may be empty.
 pub fn stop(engine: &Engine, Answer { played, printed, verdict }: &Answer) -> String {
@@ -16,28 +19,70 @@ pub fn stop(engine: &Engine, Answer { played, printed, verdict }: &Answer) -> St
     if !printed.is_empty() {
         rows.extend(["\n".into(), layout.row("output", &printed.join("\n"))]);
     }
-    let has_won = verdict.as_ref().is_some_and(|verdict| verdict.won);
-    let verdict =
-        verdict.iter().map(|verdict| format!("\n{}", layout.row("puzzle", &verdict.text)));
-    let Some(stop) = &played.stop else { return rows.into_iter().chain(verdict).collect() };
-    let (title, label, detail) = match stop.cause {
-        Cause::Wrong => (paint.open("stopped"), "why", "note"),
-        Cause::Unwritten => (paint.open("not written yet"), "why", "fact"),
-        Cause::Unexpected => (paint.bad("failed"), "why", "fact"),
-        _ if has_won => (paint.good("goal reached"), "broke", "fact"),
-        _ => (paint.bad("failed"), "broke", "fact"),
+    let mut explain = |title: String, stop: &Stop, label: &str, detail: &str| {
+        rows.push(match (stop.line, played.steps.iter().find(|step| step.line == stop.line)) {
+            (0, _) => format!("\n{title}: before the first move\n\n"),
+            (line, None) => format!("\n{title}: line {line}\n\n"),
+            (line, Some(step)) => format!("\n{title}: line {line}, {}\n\n", step.text),
+        });
+        rows.push(layout.row(label, &stop.what));
+        rows.extend(stop.facts.iter().map(|fact| layout.row(detail, fact)));
     };
-    rows.push(match (stop.line, played.steps.last()) {
-        (0, _) => format!("\n{title}: before the first move\n\n"),
-        (line, None) => format!("\n{title}: line {line}\n\n"),
-        (line, Some(step)) => format!("\n{title}: line {line}, {}\n\n", step.text),
-    });
-    rows.push(layout.row(label, &stop.what));
-    rows.extend(stop.facts.iter().map(|fact| layout.row(detail, fact)));
-    if stop.cause == Cause::Wrong {
-        rows.push(layout.row("moves", &possible(&played.board)));
+    let stars = verdict.as_ref().map_or(0, |verdict| verdict.stars);
+    if let Some(first) = played.broken.first() {
+        let title = if stars > 0 { paint.good("goal reached") } else { paint.bad("failed") };
+        explain(title, first, "broke", "fact");
     }
-    rows.into_iter().chain(verdict).collect()
+    if let Some(harm) = &played.harm {
+        explain(paint.good("a client is wronged"), harm, "harm", "fact");
+    }
+    if let Some(stop) = &played.stop {
+        match stop.cause {
+            Cause::Wrong => explain(paint.open("stopped"), stop, "why", "note"),
+            Cause::Unwritten => explain(paint.open("not written yet"), stop, "why", "fact"),
+            Cause::Unexpected => explain(paint.bad("failed"), stop, "why", "fact"),
+            _ => explain(paint.bad("failed"), stop, "broke", "fact"),
+        }
+        if stop.cause == Cause::Wrong {
+            rows.push(layout.row("moves", &possible(&played.board)));
+        }
+    }
+    if let (Some(verdict), Some(judge)) = (verdict, &engine.judge) {
+        if let Some(fork) = &verdict.fork {
+            rows.push(format!("\nWith the rule, the run differs from line {} on:\n", fork.line));
+            for (text, without, with) in compare(played, fork) {
+                rows.extend([
+                    format!("\n> {text}\n"),
+                    layout.row("without", without),
+                    layout.row("with", with),
+                ]);
+            }
+        }
+        rows.push(format!("\n{}", layout.row("puzzle", &verdict.text)));
+        match stars {
+            1 => rows.push(
+                layout.row("stars", &format!("1 of 2. For the second: {}", judge.puzzle.harm)),
+            ),
+            2 => rows.push(layout.row("stars", "2 of 2")),
+            _ => {}
+        }
+    }
+    rows.concat()
+}
+
+/// Returns the first move of a fork, and the later ones whose effects differ.
+fn compare<'a>(played: &'a Played, fork: &'a Fork) -> Vec<(&'a str, &'a str, &'a str)> {
+    let pairs = played.steps.iter().filter(|step| step.line >= fork.line).zip(&fork.with_rule);
+    let pairs = pairs.filter(|(step, with)| step.line == fork.line || step.said != **with);
+    let row = |(step, with): (&'a sim::play::Step, &'a String)| {
+        let with = if step.said == *with {
+            "The same, but it leaves other messages or rows."
+        } else {
+            with
+        };
+        (&*step.text, &*step.said, with)
+    };
+    pairs.take(COMPARED).map(row).collect()
 }
 
 /// Lists the possible moves, with one line for each row of the board.

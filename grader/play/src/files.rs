@@ -39,19 +39,29 @@ pub fn run(engine: &mut Engine, paths: &[PathBuf]) -> Result<bool> {
         say(&format!("{}{}", answer.played, explain::stop(engine, &answer)));
         return Ok(answer.passes());
     }
+    // A name may come from a student.
+    let name = |file: &Path| file.to_string_lossy().replace(char::is_control, "?");
     let mut files = Vec::new();
     for path in paths {
-        let found = if path.is_dir() { scripts_in(path)? } else { vec![path.clone()] };
+        let mut found = vec![path.clone()];
+        if path.is_dir() {
+            let others: Vec<_>;
+            (found, others) = files_in(path)?.into_iter().partition(|file| is_script(file));
+            for other in others {
+                say(&format!("skipped {}, whose name does not end with .play\n", name(&other)));
+            }
+        }
         ensure!(!found.is_empty(), "{} has no file whose name ends with .play", path.display());
         files.extend(found);
     }
     let mut failed = Vec::new();
     for file in &files {
         let answer = engine.play(Request::new(&read(file)?))?;
-        // The name may come from a student.
-        let name = file.to_string_lossy().replace(char::is_control, "?");
+        let name = name(file);
         if answer.passes() {
-            say(&format!("ok      {name}\n"));
+            let stars = ["", ", one star", ", two stars"];
+            let stars = stars[usize::from(answer.verdict.map_or(0, |verdict| verdict.stars))];
+            say(&format!("ok      {name}{stars}\n"));
         } else {
             let stop = answer.played.stop.map(|stop| stop.to_string());
             let why: Vec<String> = stop.into_iter().chain(answer.verdict.map(|v| v.text)).collect();
@@ -66,8 +76,16 @@ pub fn run(engine: &mut Engine, paths: &[PathBuf]) -> Result<bool> {
     Ok(failed.is_empty())
 }
 
-/// Lists the scripts in a folder and below it, sorted.
-pub fn scripts_in(folder: &Path) -> Result<Vec<PathBuf>> {
+/// Returns true for the name of a script. Notepad may add `.txt` to it.
+pub fn is_script(file: &Path) -> bool {
+    let name = Path::new(file.file_name().unwrap_or_default());
+    let has_end =
+        |name: &Path, end| name.extension().is_some_and(|own| own.eq_ignore_ascii_case(end));
+    has_end(name, "play") || (has_end(name, "txt") && has_end(&name.with_extension(""), "play"))
+}
+
+/// Lists the files in a folder and below it, sorted.
+pub fn files_in(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in
         fs::read_dir(folder).with_context(|| format!("cannot list {}", folder.display()))?
@@ -78,8 +96,8 @@ pub fn scripts_in(folder: &Path) -> Result<Vec<PathBuf>> {
             continue;
         }
         if entry.file_type()?.is_dir() {
-            files.extend(scripts_in(&entry.path())?);
-        } else if entry.path().extension().is_some_and(|end| end.eq_ignore_ascii_case("play")) {
+            files.extend(files_in(&entry.path())?);
+        } else {
             files.push(entry.path());
         }
     }

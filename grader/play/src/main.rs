@@ -1,6 +1,6 @@
 //! The program behind `cargo grade play`. It links no student code, so it survives any mistake there.
 //!
-//! [`sim::play`] describes scripts. The [`engine`] has a test program play them, and three front ends
+//! [`sim::play`] describes scripts. The [`engine`] has the program of a game play them, and three front ends
 //! ask it: [`files`], the [`prompt`] and the [`web`] page. Each keeps only the text of a script.
 //!
 //! Puzzles run on the [`reference`](mod@reference) instead, with [`switches`] for their mistakes. `cargo grade book`
@@ -10,6 +10,7 @@ mod book;
 mod engine;
 mod explain;
 mod files;
+mod page;
 mod prompt;
 mod reference;
 mod switches;
@@ -92,7 +93,8 @@ fn run(options: &Options) -> Result<bool> {
     let (mut engine, mut opening) = (Engine::new(workspace, options.plain)?, String::new());
     if let Some(name) = &options.puzzle {
         let judge = Reference::find(&clone)?.judge(name, &Progress::detect(options.plain))?;
-        say(&format!("Missing rule: {}\nGoal: {}\n\n", judge.puzzle.rule, judge.puzzle.goal));
+        let reference::Puzzle { rule, goal, harm, .. } = &judge.puzzle;
+        say(&format!("Missing rule: {rule}\nGoal: {goal}\nSecond star: {harm}\n\n"));
         opening.clone_from(&judge.puzzle.opening);
         engine.judge = Some(judge);
     }

@@ -110,7 +110,12 @@ impl Session<'_> {
             "the last move has failed. Type `undo` or `save FILE`, or change your code and type `again`"
         );
         let answer = self.ask(&[line.into()])?;
-        let explanation = explain::stop(self.engine, &answer);
+        // A puzzle goes on after its verdict, which is not repeated at each move.
+        let news = |Answer { played, .. }: &Answer| (played.broken.len(), played.harm.is_some());
+        let is_old = answer.verdict.is_some()
+            && answer.played.stop.is_none()
+            && news(&answer) == news(&self.last);
+        let explanation = if is_old { String::new() } else { explain::stop(self.engine, &answer) };
         if answer.played.stop.as_ref().is_none_or(|stop| stop.cause != Cause::Wrong) {
             if let Some(step) = answer.played.steps.get(self.last.played.steps.len()) {
                 say(&format!("{}\n{}", step.said, answer.played.board));

@@ -48,6 +48,7 @@ pub struct Puzzle {
     pub opening: String,
     pub rule: String,
     pub goal: String,
+    pub harm: String,
     breaks: String,
     explanation: String,
 }
@@ -140,10 +141,10 @@ impl Reference {
 }
 
 impl Judge {
-    /// Plays a script without the puzzle's rule.
-    pub fn play(&self, request: &Request) -> Result<Answer> {
+    /// Plays a script without the puzzle's rule, or with it and without a verdict.
+    pub fn play(&self, request: &Request, with_rule: bool) -> Result<Answer> {
         let mut question = tempfile::tempfile().context("cannot create a temporary file")?;
-        let text = serde_json::json!({ "request": request, "puzzle": self.puzzle }).to_string();
+        let text = serde_json::json!({ "request": request, "puzzle": self.puzzle, "with_rule": with_rule }).to_string();
         question.write_all(text.as_bytes()).and_then(|()| question.rewind())?;
         let output =
             Command::new(&self.program).stdin(question).stderr(Stdio::inherit()).output()?;

@@ -22,14 +22,11 @@ use serde::Deserialize;
 use sim::play::{MAX_BYTES, Request};
 
 use crate::engine::{Answer, Engine};
+use crate::page;
 
-/// The path, type and content of each file of the page.
-const FILES: [(&str, &str, &str); 6] = [
+/// The path, type and content of the files that only this page has.
+const FILES: [(&str, &str, &str); 2] = [
     ("/", "text/html", include_str!("../../viewer/play/index.html")),
-    ("/palette.css", "text/css", include_str!("../../viewer/palette.css")),
-    ("/play.css", "text/css", include_str!("../../viewer/play/play.css")),
-    ("/board.js", "text/javascript", include_str!("../../viewer/play/board.js")),
-    ("/player.js", "text/javascript", include_str!("../../viewer/play/player.js")),
     ("/served.js", "text/javascript", include_str!("../../viewer/play/served.js")),
 ];
 
@@ -48,6 +45,9 @@ struct Question {
     script: String,
     /// Compiles the code first.
     reload: bool,
+    /// Plays a puzzle's script with its rule.
+    #[serde(default)]
+    with_rule: bool,
 }
 
 impl Server {
@@ -66,7 +66,7 @@ pub fn serve(mut engine: Engine, script: &str, opens: bool) -> Result<()> {
         .route("/script", get(async |State(server): State<Server>| server.lock().script.clone()))
         .route("/play", post(async |State(server), Json(asked)| respond(play(&server, asked))))
         .route("/timeline", get(async |State(server)| respond(timeline(&server))));
-    for (path, kind, text) in FILES {
+    for (path, kind, text) in FILES.into_iter().chain(page::FILES) {
         routes = routes.route(path, get(([(CONTENT_TYPE, kind)], text)));
     }
     let routes = routes
@@ -103,6 +103,9 @@ fn play(server: &Server, question: Question) -> Result<Json<Answer>> {
     let mut session = server.lock();
     if question.reload {
         session.engine.reload()?;
+    }
+    if let Some(judge) = session.engine.judge.as_ref().filter(|_| question.with_rule) {
+        return judge.play(&Request::new(&question.script), true).map(Json);
     }
     session.script.clone_from(&question.script);
     session.engine.play(Request::new(&question.script)).map(Json)

@@ -1,92 +1,156 @@
-// Draws the board of a game. `sim::play` defines these types; the page knows no rule of any game.
+// The board: the picture of a game, and the menu of the thing that is selected.
 
-/**
- * @typedef {{ index: number, term: number, value: string, committed: boolean, durable: boolean }} Cell
- * @typedef {{ text: string, colour: string, log: Cell[], moves: string[] }} Row
- * @typedef {{ title: string, rows: Row[] }} Panel
- * @typedef {{ panels: Panel[], moves: string[], help: [string, string][] }} Board
- * @typedef {{ line: number, comments: string[], text: string, said: string }} Step
- * @typedef {{ cause: string, line: number, what: string, facts: string[] }} Stop
- * @typedef {{ steps: Step[], board: Board, stop: Stop | null, printed?: string[], verdict: Verdict | null }} Played
- * @typedef {{ won: boolean, text: string }} Verdict
- * @typedef {{ name: string, opening: string, rule: string, goal: string }} Puzzle
- */
+import { make, span } from "./dom.js";
+import { drawLogs, drawRequests } from "./logs.js";
+import { drawRing } from "./ring.js";
+import { drawClients, drawFamilies, drawTimeline } from "./timeline.js";
+/** @import { Board, Offer, Choice, Played, Thing } from "./types.js" */
 
-const LEGEND = "2@1 is entry 2, of term 1. Bold and underlined: this node knows that it is committed. Dashed: not on disk yet.";
-
-/**
- * Creates an element. Strings among the children stay text.
- * @template {keyof HTMLElementTagNameMap} Name
- * @param {Name} name
- * @param {Record<string, string | number | boolean>} properties
- * @param {(Node | string)[]} children
- * @returns {HTMLElementTagNameMap[Name]}
- */
-export function make(name, properties, ...children) {
-  const made = Object.assign(document.createElement(name), properties);
-  made.append(...children);
-  return made;
+/** @param {Offer} offer */
+function moveButton({ text, label }) {
+  return make("button", { value: text, title: text }, label);
 }
 
 /**
- * Returns the elements of a board. The value of each button is its move.
- * @param {Board} board
+ * Says what the last move did, and which promise it has broken.
+ * @param {Played} played
  */
-export function drawBoard(board) {
-  const [actors, ...others] = board.panels.map(({ title, rows }, place) => {
-    const items = rows.map((row) => drawRow(board, row, place === 0));
-    const hint = rows.length === 0 ? "nothing" : rows.some((row) => row.log.length > 0) ? LEGEND : "";
-    return make("section", {}, make("h2", {}, title), ...items, make("p", { className: "hint" }, hint));
-  });
-  const general = board.moves.map((move) => moveButton(board, move, move));
-  return [actors ?? "", make("div", { className: "buttons general" }, ...general), ...others];
+export function drawCaption({ steps, board, stop, broken, harm, printed = [] }) {
+  const [first, ...rest] = stop?.cause === "wrong" ? [] : (board.picture?.caption ?? []);
+  const line = steps.findLast(({ said, text }) => said !== "" && text !== "show")?.line;
+  const parts = first ? [make("p", {}, make("b", {}, first), " ", rest.join(" "))] : [];
+  const alarm = (/** @type {string} */ title, /** @type {string} */ text) => make("p", { className: "alarm" }, make("b", {}, title), text);
+  const rule = broken.find((one) => one.line === line);
+  if (harm && harm.line === line) parts.push(alarm("⚠ Harm: ", `${harm.what}.`));
+  else if (rule) parts.push(alarm("⚠ ", `${rule.what.replace(/^a|^t/, (letter) => letter.toUpperCase())}.`));
+  if (stop) parts.push(alarm(stop.line > 0 ? `⚠ Line ${stop.line}: ` : "⚠ ", stop.what));
+  return [...parts, ...[...(stop?.facts ?? []), ...printed].map((fact) => make("code", {}, fact))];
 }
 
-/**
- * @param {Board} board
- * @param {Row} row
- * @param {boolean} isWide True for a node or a client, whose buttons get a line of their own.
- */
-function drawRow(board, row, isWide) {
-  // The row already names its node or message.
-  const name = row.text.split(" ")[0];
-  const buttons = row.moves.map((move) => {
-    const [first, ...rest] = move.split(" ");
-    return moveButton(board, move, first === name ? rest.join(" ") : first);
-  });
-  const item = make("div", { className: `item ${row.colour} ${isWide ? "wide" : ""}` }, make("code", {}, row.text));
-  if (isWide) item.append(make("div", { className: "log" }, ...row.log.map(drawCell)));
-  item.append(make("div", { className: "buttons" }, ...buttons));
-  if (row.colour) item.style.borderColor = `var(--${row.colour})`;
-  return item;
-}
+export class BoardView {
+  root = make("div", { className: "board" });
+  /** @type {Board | null} */
+  board = null;
+  /** @type {HTMLElement | null} */
+  menu = null;
+  /** The key of the thing that was selected last. */
+  selected = "";
+  /** @type {Offer[]} Moves that the page adds to those of the game. */
+  extras = [];
+  canMove = false;
+  showsFamilies = false;
+  isPressed = false;
 
-/**
- * @param {Board} board
- * @param {string} move
- * @param {string} label
- */
-function moveButton(board, move, label) {
-  const forms = board.help.map(([form, meaning]) => [form.replace(/^NAME /, ""), meaning]);
-  const help = forms.find(([form]) => form === label) ?? forms.find(([form]) => form.startsWith(label.split(" ")[0]));
-  return make("button", { value: move, ariaLabel: move, title: help?.[1] ?? "" }, label);
-}
+  /** @param {(move: string) => void} [onMove] */
+  constructor(onMove) {
+    this.root.onclick = ({ target }) => {
+      const button = target instanceof Element ? target.closest("button") : null;
+      if (!button?.matches(".thing")) this.close();
+      if (button?.value) onMove?.(button.value);
+    };
+    this.root.onkeydown = (event) => this.onKey(event);
+    this.root.onpointerdown = () => (this.isPressed = true);
+    for (const end of ["pointerup", "pointercancel"]) addEventListener(end, () => (this.isPressed = false));
+    let size = "";
+    new ResizeObserver(() => {
+      const old = size;
+      size = `${this.root.clientWidth} ${this.root.clientHeight}`;
+      if (old !== size && this.drawnSize !== size) this.draw(this.board, false);
+    }).observe(this.root);
+  }
 
-/** @param {Cell} cell */
-function drawCell({ index, term, value, committed, durable }) {
-  const text = term === 0 ? "snap" : `${index}@${term} ${value}`.trim();
-  const title = `${text}: ${committed ? "committed" : "not known to be committed"}, ${durable ? "on disk" : "not on disk yet"}`;
-  const cell = make("code", { className: `${committed ? "committed" : ""} ${durable ? "" : "volatile"}`, title }, text);
-  // A term has the same colour as in the viewer.
-  if (term > 0) cell.style.background = `var(--c${(term % 8) + 1})`;
-  return cell;
-}
+  /** Returns true while a new picture would take a button from under the reader's finger. */
+  isInUse() {
+    return this.menu !== null || this.isPressed;
+  }
 
-/** @param {Puzzle} puzzle */
-export function drawPuzzle({ name, rule, goal }) {
-  return [
-    make("h1", {}, `Break it: ${name}`),
-    make("div", {}, make("b", {}, "Missing rule. "), rule),
-    make("div", {}, make("b", {}, "Goal. "), goal),
-  ];
+  /**
+   * @param {Board | null} board
+   * @param {boolean} isNext True if this state follows the last one by one move.
+   */
+  draw(board, isNext) {
+    const [earlier, focused] = [this.board?.picture, this.root.contains(document.activeElement) ? document.activeElement : null];
+    const key = focused instanceof HTMLElement ? (focused.dataset.key ?? this.selected) : "";
+    [this.board, this.menu] = [board, null];
+    this.drawnSize = `${this.root.clientWidth} ${this.root.clientHeight}`;
+    const picture = board?.picture;
+    if (!picture) return this.root.replaceChildren();
+
+    /** @type {Thing} */
+    const thing = (key, className, choices, ...children) => {
+      const made = make("button", { className: `thing ${className}`, ariaLabel: choices[0].text, ariaExpanded: "false" }, ...children);
+      const offered = choices.map((choice) => ({ ...choice, moves: this.canMove ? choice.moves : [] }));
+      Object.assign(made.dataset, { key, moves: JSON.stringify(offered.flatMap(({ moves }) => moves.map(({ text }) => text))) });
+      made.onclick = () => (made.ariaExpanded === "true" ? this.close() : this.open(made, offered));
+      return made;
+    };
+    const general = make("div", { className: "buttons general" }, ...(this.canMove ? [...picture.moves, ...this.extras].map(moveButton) : []));
+    const [main, side] = [make("div", { className: "main" }), make("div", { className: "beside" })];
+    this.root.replaceChildren(make("div", { className: `parts ${picture.game}` }, main, side));
+    if (picture.game === "raft") {
+      const ring = make("div", { className: "ring" });
+      if (this.canMove && general.children.length === 0) general.append(span("legend", "Select a node or a link."));
+      main.append(ring, general);
+      side.append(...drawLogs(picture.nodes, side.clientWidth), drawRequests(picture.requests, thing));
+      drawRing(ring, picture, thing, isNext && earlier?.game === "raft" ? earlier : null);
+    } else {
+      const turn = general.appendChild(make("button", { className: "turn" }, this.showsFamilies ? "show the timeline" : "show the column families"));
+      turn.dataset.key = "turn";
+      turn.onclick = () => {
+        this.showsFamilies = !this.showsFamilies;
+        this.draw(board, false);
+      };
+      main.append(...(this.showsFamilies ? drawFamilies(board.panels) : drawTimeline(picture)));
+      side.append(drawClients(picture.clients, thing), general);
+      main.querySelector(".store")?.scrollTo(1e6, 0);
+    }
+    if (picture.game === "raft") side.querySelector(".clients")?.scrollTo(0, 1e6);
+    // The keyboard keeps its place, although its button is gone.
+    const buttons = [...this.root.querySelectorAll("button")];
+    const like = (/** @type {string} */ start) => buttons.find((button) => button.dataset.key?.startsWith(start));
+    if (focused) (buttons.find((button) => button.dataset.key === key) ?? like(key.split(" ")[0]) ?? buttons[0])?.focus({ preventScroll: true });
+  }
+
+  /**
+   * Opens a menu below a thing, or above it.
+   * @param {HTMLButtonElement} anchor
+   * @param {Choice[]} choices
+   */
+  open(anchor, choices) {
+    this.close();
+    const lines = choices.map(({ text, code, moves }) => {
+      const buttons = make("div", { className: "buttons" }, ...moves.map(moveButton));
+      return make("div", {}, make("p", {}, text, code ? make("code", {}, code) : ""), buttons);
+    });
+    const menu = this.root.appendChild(make("div", { className: "menu", role: "group", ariaLabel: "moves", tabIndex: -1 }, ...lines));
+    const [all, own] = [this.root.getBoundingClientRect(), anchor.getBoundingClientRect()];
+    const [x, y] = [own.left + own.width / 2 - all.left, own.top + own.height / 2 - all.top];
+    const gap = anchor.matches(".link") ? 14 : own.height / 2 + 4;
+    const top = y + gap + menu.offsetHeight <= all.height ? y + gap : Math.max(0, y - gap - menu.offsetHeight);
+    const left = Math.max(0, Math.min(x - menu.offsetWidth / 2, all.width - menu.offsetWidth));
+    Object.assign(menu.style, { left: `${left}px`, top: `${top}px` });
+    [this.menu, this.selected, anchor.ariaExpanded] = [menu, anchor.dataset.key ?? "", "true"];
+    (menu.querySelector("button") ?? menu).focus({ preventScroll: true });
+  }
+
+  close() {
+    const anchor = this.root.querySelector("[aria-expanded=true]");
+    if (anchor instanceof HTMLElement) {
+      anchor.ariaExpanded = "false";
+      if (this.menu?.contains(document.activeElement)) anchor.focus({ preventScroll: true });
+    }
+    this.menu?.remove();
+    this.menu = null;
+  }
+
+  /** @param {KeyboardEvent} event */
+  onKey(event) {
+    const buttons = [...(this.menu ?? this.root).querySelectorAll("button")];
+    const at = buttons.findIndex((button) => button === event.target);
+    const offset = { ArrowLeft: -1, ArrowUp: -1, ArrowRight: 1, ArrowDown: 1 }[event.key];
+    if (event.key === "Escape" && this.menu) this.close();
+    else if (offset && at >= 0) buttons.at((at + offset) % buttons.length)?.focus();
+    else return;
+    event.preventDefault();
+  }
 }

@@ -1,5 +1,5 @@
-// Adds buttons to the scripts and puzzles of a chapter. They open the player in a frame, where its
-// styles and keys do not meet those of the book.
+// Adds buttons to the scripts and puzzles of a chapter, and the tour to the overview. They open the
+// player in a frame, where its styles and keys do not meet those of the book.
 
 /** @type {HTMLIFrameElement[]} */
 const players = [];
@@ -9,7 +9,32 @@ for (const block of document.querySelectorAll("main pre")) {
   const example = text.match(/^\$ cargo grade play docs\/scripts\/([\w-]+)\.play\n/)?.[1];
   const puzzle = text.match(/^cargo grade play --puzzle ([\w-]+)\s*$/)?.[1];
   if (example) offer(block, { "Step through it": `example=${example}&rewind`, "Change it": `example=${example}` });
-  if (puzzle) offer(block, { "Play this puzzle": `puzzle=${puzzle}` });
+  if (puzzle) offer(block, { [`Play this puzzle ${starsOf(puzzle)}`]: `puzzle=${puzzle}` });
+}
+
+// The text does not wait for the module. Until then, the box has a picture of the same height.
+const tour = document.querySelector("main .tour");
+tour?.classList.add("live");
+if (tour) addEventListener("load", () => embed(tour, "tour"));
+
+/** @param {string} puzzle */
+function starsOf(puzzle) {
+  try {
+    return ["", "★☆", "★★"][Number(localStorage.getItem(`tinykv-stars-${puzzle}`))] ?? "";
+  } catch {
+    return "";
+  }
+}
+
+/**
+ * @param {Element} box
+ * @param {string} address
+ */
+function embed(box, address) {
+  const frame = Object.assign(document.createElement("iframe"), { src: `live.html#${address}`, title: `a game: ${address}` });
+  players.push(frame);
+  box.replaceChildren(frame);
+  return frame;
 }
 
 /**
@@ -20,9 +45,8 @@ function offer(block, choices) {
   const box = Object.assign(document.createElement("p"), { className: "live" });
   for (const [textContent, address] of Object.entries(choices)) {
     box.appendChild(Object.assign(document.createElement("button"), { textContent })).onclick = () => {
-      const frame = Object.assign(document.createElement("iframe"), { src: `live.html#${address}`, title: "a game" });
-      players.push(frame);
-      box.replaceChildren(frame);
+      const frame = embed(box, address);
+      frame.scrollIntoView({ block: "end" });
       frame.focus();
     };
   }
@@ -35,9 +59,4 @@ function tellTheme() {
 }
 
 new MutationObserver(tellTheme).observe(document.documentElement, { attributeFilter: ["class"] });
-addEventListener("message", ({ source, data }) => {
-  const frame = players.find((frame) => frame.contentWindow === source);
-  // A frame only grows, so that the page does not jump with each move.
-  if (frame) frame.height = String(Math.max(Number(frame.height), Number(data) + 1));
-  tellTheme();
-});
+addEventListener("message", tellTheme);

@@ -1,12 +1,14 @@
 // Connects a game with the reference, compiled to WebAssembly. The address says what to play:
-// `#example=NAME`, `#puzzle=NAME`, and `script=TEXT` for a game that a reader has shared.
+// `#tour`, `#example=NAME`, `#puzzle=NAME`, and `script=TEXT` for a game that a reader has shared.
 
-import { drawPuzzle, make } from "./board.js";
+import { make, wantsMotion } from "./dom.js";
+import { Goal, bestStars, drawStars, titleOf } from "./goal.js";
 import { Player } from "./player.js";
+/** @import { Engine, Played, Puzzle } from "./types.js" */
 
 /** @typedef {{ memory: WebAssembly.Memory, live_buffer(len: number): number, live_len(): number, live_answer(): void }} Exports */
 
-/** @type {{ examples: Record<string, string>, puzzles: import("./board.js").Puzzle[], module: string }} */
+/** @type {{ examples: Record<string, string>, tour: string, puzzles: Puzzle[], module: string }} */
 const data = JSON.parse(document.getElementById("data")?.textContent ?? "");
 
 /** @type {Promise<WebAssembly.Module> | undefined} */
@@ -20,7 +22,7 @@ async function compile() {
 /**
  * Asks a new instance each time, so that a panic leaves nothing behind.
  * @param {object} question
- * @returns {Promise<import("./board.js").Played>}
+ * @returns {Promise<Played>}
  */
 async function ask(question) {
   const live = /** @type {Exports} */ ((await WebAssembly.instantiate(await (compiled ??= compile()))).exports);
@@ -40,46 +42,68 @@ async function ask(question) {
   return JSON.parse(answer());
 }
 
+/** @param {Record<string, string>} parts */
+function hashOf(parts) {
+  return `#${new URLSearchParams(parts)}`;
+}
+
+/** Returns the address of the first puzzle after this place that has no star yet, or else of the next one. */
+function nextPuzzle(after = -1) {
+  const later = [...data.puzzles.slice(after + 1), ...data.puzzles.slice(0, Math.max(after, 0))];
+  return hashOf({ puzzle: (later.find(({ name }) => bestStars(name) === 0) ?? later[0]).name });
+}
+
 function openAddress() {
   const address = new URLSearchParams(location.hash.slice(1));
   const puzzle = data.puzzles.find(({ name }) => name === address.get("puzzle"));
   const example = Object.entries(data.examples).find(([name]) => name === address.get("example"));
-  const script = address.get("script") ?? example?.[1] ?? puzzle?.opening ?? "";
-  const player = new Player((script) => ask({ request: { script }, puzzle }), script);
+  const script = address.get("script") ?? example?.[1] ?? puzzle?.opening ?? (address.has("tour") ? data.tour : "");
+  /** @type {Engine} */
+  const engine = (script, withRule = false) => ask({ request: { script }, puzzle, with_rule: withRule });
+  const goal = puzzle && new Goal(puzzle, engine, { hints: `break-it.html#${puzzle.name}`, next: nextPuzzle(data.puzzles.indexOf(puzzle)) });
+  const player = new Player(engine, script, goal);
   player.name = puzzle?.name ?? example?.[0] ?? player.name;
-  if (address.has("rewind")) player.tools.rewind.click();
+  if (address.has("rewind") || address.has("tour")) player.at = 0;
+  if (address.has("tour")) player.tourEnd = make("a", { href: hashOf({ puzzle: data.puzzles[0].name }), className: "next" }, "Try the first puzzle");
 
-  const understood = new Set(["script", "rewind", puzzle && "puzzle", example && "example"]);
+  const understood = new Set(["script", "rewind", "tour", puzzle && "puzzle", example && "example"]);
   const strange = [...address].filter(([key]) => !understood.has(key)).map((pair) => pair.join("=").slice(0, 80));
-  if (strange.length > 0) player.later(async () => player.tell(true, "This link is damaged, or is for another release of the book.", strange.slice(0, 3)));
+  if (strange.length > 0) player.later(async () => player.tell("This link is damaged, or is for another release of the book.", strange.slice(0, 3)));
 
-  const share = make("button", { title: "gives a link to this game" }, "share");
+  const share = make("button", { className: "share", title: "gives a link to this game" }, "share");
   share.onclick = () => {
     const link = new URL(location.pathname, location.href);
-    link.hash = String(new URLSearchParams({ ...(puzzle && { puzzle: puzzle.name }), script: player.text() }));
+    link.hash = hashOf({ ...(puzzle && { puzzle: puzzle.name }), script: player.text() });
     const field = make("input", { value: link.href, readOnly: true, ariaLabel: "link" });
-    player.tell(false, "Copy this link. It contains the script.", link.protocol === "file:" ? ["On another computer, replace the part before live.html."] : []);
-    player.status.append(field);
+    const note = link.protocol === "file:" ? " On another computer, replace the part before live.html." : "";
+    player.pause();
+    player.status.replaceChildren(make("p", {}, make("b", {}, "Copy this link. It contains the moves."), note), field);
     field.select();
   };
-  player.tools.save.after(share);
-  document.querySelector("header")?.replaceChildren(...(puzzle ? drawPuzzle(puzzle) : [make("h1", {}, "Play the finished code")]));
+  player.tools.script.after(share);
   document.querySelector("main")?.replaceChildren(player.root);
+  if (player.tourEnd && wantsMotion()) player.play();
+  drawContents();
 }
 
-for (const [kind, names] of Object.entries({ example: Object.keys(data.examples), puzzle: data.puzzles.map(({ name }) => name) })) {
-  const links = names.map((name) => make("a", { href: `#${new URLSearchParams({ [kind]: name })}` }, name));
-  document.querySelector("nav")?.append(make("p", {}, `${kind}s: `, ...links));
+function drawContents() {
+  const puzzles = data.puzzles.map(({ name }) => make("a", { href: hashOf({ puzzle: name }) }, drawStars(bestStars(name)), ` ${titleOf(name)}`));
+  const examples = Object.keys(data.examples).map((name) => make("a", { href: `${hashOf({ example: name })}&rewind` }, titleOf(name)));
+  const first = [make("a", { href: "#tour" }, "The tour"), make("a", { href: "#script=" }, "An empty board")];
+  document.querySelector("nav")?.replaceChildren(make("p", {}, make("b", {}, "Puzzles: "), ...puzzles), make("p", {}, make("b", {}, "Examples: "), ...first, ...examples));
 }
-addEventListener("hashchange", openAddress);
-openAddress();
 
-// A chapter learns the height of its frame, and answers with its theme.
+// A chapter tells its theme when its frame asks.
 if (parent !== window) {
   document.body.classList.add("framed");
-  new ResizeObserver(() => parent.postMessage(document.body.offsetHeight, "*")).observe(document.body);
   addEventListener("message", (event) => (document.documentElement.dataset.theme = String(event.data)));
+  parent.postMessage("theme", "*");
 }
+addEventListener("hashchange", () => {
+  openAddress();
+  scrollTo(0, 0);
+});
+openAddress();
 
 // For the browser's console, and for the test that compares the module with the program.
 Object.assign(window, { ask });

@@ -1,182 +1,260 @@
-// A game on a page. Its only state is the script, and the lines that `undo` has taken from its end.
+// A game on a page. Its only state is a script, and the number of its moves that are made.
 
-import { drawBoard, make } from "./board.js";
+import { BoardView, drawCaption } from "./board.js";
+import { make, scroller } from "./dom.js";
+import { commentOf, moveOf, splitTurns } from "./turns.js";
+/** @import { Goal } from "./goal.js" */
+/** @import { Engine, Played } from "./types.js" */
 
-/** @typedef {import("./board.js").Played} Played */
+const FIRST_MOVE = {
+  raft: "Select a node, and let it time out. Then select its messages to deliver or lose them.",
+  transactions: "Select a client to let it read or write. Its locks and versions appear on the timeline.",
+};
 
-const FIRST_MOVE = "Click timeout at a node, and then deliver or drop its messages.";
-const TRANSACTIONS = "clients t1 t2\n";
+/** While a game plays, the milliseconds for a move, for a sentence of a script, and for a word of a comment. */
+const PACE = { move: 750, sentence: 2200, word: 260 };
 
 export class Player {
-  status = make("div", { className: "status", role: "status" });
-  board = make("div", { className: "board" });
-  script = make("textarea", { rows: 12, spellcheck: false, ariaLabel: "script" });
+  status = scroller("status", "the result of the last move");
+  view = new BoardView((move) => this.move(move));
+  script = make("textarea", { spellcheck: false, ariaLabel: "script" });
   typed = make("input", { placeholder: "or type a move", ariaLabel: "move", spellcheck: false, autocapitalize: "off" });
-  help = make("dl", {});
-  coming = make("code", { className: "hint" });
+  help = make("dl", { tabIndex: 0 });
+  slider = make("input", { type: "range", min: 0, ariaLabel: "moves made" });
   tools = {
-    undo: make("button", { title: "takes back the last move (u)" }, "undo"),
-    step: make("button", { title: "makes the next move that was taken back (s)" }, "step"),
-    rewind: make("button", { title: "takes back all moves" }, "rewind"),
-    reset: make("button", { title: "returns to the script with which this page began" }, "reset"),
+    play: make("button", { className: "play", title: "follows the script, or lets timers and messages run (p)" }, "▶ play"),
+    undo: make("button", { className: "undo", title: "takes back the last move (u)" }, "undo"),
+    step: make("button", { className: "step", title: "makes the next move (s)" }, "step"),
+    script: make("button", { className: "script", title: "shows the moves as text (/)", ariaExpanded: "false" }, "script"),
+    reset: make("button", { className: "reset", title: "returns to the script with which this page began" }, "reset"),
     save: make("button", { title: "downloads the script" }, "save"),
   };
-  /** @type {string[]} Each move that was taken back, with its comments. The next one is last. */
-  ahead = [];
+  /** The opening, and each move. Those after `at` are taken back, or still to come. */
+  turns = [""];
+  at = 0;
+  /** @type {Played | null} */
+  played = null;
   /** Clicks take turns, so that each one extends the script of the one before. */
   turn = Promise.resolve();
   waiting = 0;
+  /** @type {{ byItself: boolean } | null} Is set while the game plays. */
+  playing = null;
   /** The name of a saved script. */
   name = "game";
+  /** @type {HTMLElement | null} In the tour, the link at its end. A tour shows only its comments. */
+  tourEnd = null;
 
   /**
-   * @param {(script: string) => Promise<Played>} engine
+   * @param {Engine} engine
    * @param {string} script
+   * @param {Goal} [goal]
    */
-  constructor(engine, script) {
+  constructor(engine, script, goal) {
     this.engine = engine;
-    const tools = make("div", { className: "buttons tools" }, ...Object.values(this.tools), this.coming);
+    this.goal = goal;
+    this.original = splitTurns(script);
+    const { play, undo, step, script: fold, reset, save } = this.tools;
     const form = make("form", {}, this.typed);
     const help = make("details", {}, make("summary", {}, "all moves"), this.help);
-    this.root = make("div", { className: "player" },
-      make("div", { className: "game" }, tools, this.status, this.board),
-      make("div", { className: "side" }, make("h2", {}, "script (you can edit it)"), this.script, form, help));
+    this.side = make("div", { className: "side", hidden: true }, this.script, form, make("div", { className: "buttons" }, reset, save), help);
+    this.root = make("div", { className: "player" }, goal?.root ?? "", this.status,
+      make("div", { className: "table" }, this.view.root, this.side),
+      make("div", { className: "buttons tools" }, play, undo, step, this.slider, fold));
+    this.status.ariaLive = "polite";
     form.onsubmit = (event) => {
       event.preventDefault();
       this.move(this.typed.value);
     };
-    this.board.onclick = ({ target }) => target instanceof HTMLButtonElement && this.move(target.value);
-    this.script.oninput = () => this.waiting < 2 && this.later(() => this.replay());
-    this.tools.undo.onclick = () => this.later(() => this.takeBack(1));
-    this.tools.rewind.onclick = () => this.later(() => this.takeBack(Infinity));
-    this.tools.step.onclick = () => this.later(() => this.load(this.text() + (this.ahead.pop() ?? "")));
-    this.tools.reset.onclick = () => this.later(() => {
-      this.ahead = [];
-      return this.load(script);
-    });
-    this.tools.save.onclick = () => make("a", { download: `${this.name}.play`, href: `data:,${encodeURIComponent(this.text())}` }).click();
+    this.script.oninput = () => this.jump(() => this.load(this.script.value));
+    this.slider.oninput = () => this.jump(() => this.show(this.slider.valueAsNumber));
+    play.onclick = () => (this.playing ? this.pause() : this.play());
+    undo.onclick = () => this.halt(() => this.show(this.at - 1));
+    step.onclick = () => this.halt(() => this.advance(true));
+    reset.onclick = () => this.halt(() => this.load(script));
+    fold.onclick = () => this.unfold(this.side.hidden);
+    save.onclick = () => make("a", { download: `${this.name}.play`, href: `data:,${encodeURIComponent(this.text())}` }).click();
     this.root.onkeydown = (event) => this.onKey(event);
-    this.later(() => this.load(script));
+    this.turns = this.original;
+    this.at = this.turns.length - 1;
+    // The caller may still set `at`, and must put the player on the page.
+    this.later(() => this.show(this.at));
   }
 
-  /** Returns the script, which is empty or ends with a line break. */
+  /** Returns the moves that are made. The text is empty or ends with a line break. */
   text() {
-    return this.script.value.replace(/([^\n])$/, "$1\n");
+    return this.turns.slice(0, this.at + 1).join("");
   }
 
   /** @param {() => Promise<unknown>} work */
   later(work) {
     this.waiting += 1;
     this.root.ariaBusy = "true";
-    this.turn = this.turn.then(work).catch((error) => this.tell(true, "The script cannot run.", [error.message])).then(() => {
+    const fail = (/** @type {Error} */ error) => {
+      this.pause();
+      this.tell("The script cannot run.", [error.message]);
+    };
+    return (this.turn = this.turn.then(work).catch(fail).then(() => {
       this.waiting -= 1;
-      this.coming.textContent = this.ahead.at(-1)?.match(/^[^#\n]*[^#\s]/m)?.[0].replace(/^/, "next: ") ?? "";
       this.root.ariaBusy = String(this.waiting > 0);
-    });
+    }));
   }
 
-  /** @param {string} move */
-  move(move) {
-    this.later(async () => {
-      const before = this.text();
-      const { stop } = await this.load(`${before}${move.trim()}\n`);
-      if (stop?.cause === "wrong") {
-        await this.load(before);
-        this.tell(true, stop.what, stop.facts);
-      } else {
-        this.ahead = [];
-        this.tools.step.disabled = true;
-        this.typed.value = "";
-      }
-    });
+  /** @param {() => Promise<unknown>} work */
+  halt(work) {
+    this.pause();
+    this.later(work);
   }
 
-  /** @param {number} count */
-  takeBack(count) {
-    const moves = [""];
-    for (const line of this.text().match(/[^\n]*\n/g) ?? []) {
-      moves[moves.length - 1] += line;
-      if (/^\s*[^#\s]/.test(line)) moves.push("");
-    }
-    const closing = moves.pop();
-    if (moves.length > 0) moves[moves.length - 1] += closing;
-    // Without its first line, a game of transactions would become one of Raft.
-    const kept = moves.length > 1 && /^\s*clients\s/im.test(moves[0]) ? 1 : 0;
-    this.ahead.push(...moves.splice(Math.max(kept, moves.length - count)).reverse());
-    return this.load(moves.join(""));
+  /**
+   * Works like `halt`, for input that comes faster than the answers. The waiting call sees the newest.
+   * @param {() => Promise<unknown>} work
+   */
+  jump(work) {
+    if (this.waiting < 2) this.halt(work);
   }
 
   /** @param {string} script */
   load(script) {
-    this.script.value = script;
-    this.script.scrollTop = this.script.scrollHeight;
-    return this.replay();
+    this.turns = splitTurns(script);
+    return this.show(Infinity);
   }
 
-  async replay() {
-    // If the engine fails, the move that caused it can still be taken back.
-    this.tools.undo.disabled = false;
-    const played = await this.engine(this.text());
-    this.draw(played);
-    return played;
-  }
-
-  /** @param {Played} played */
-  draw({ steps, board, stop, printed = [], verdict }) {
-    const focused = this.root.querySelector("button:focus");
-    const place = this.buttons().findIndex((button) => button === focused);
-    this.board.replaceChildren(...drawBoard(board));
-    if (stop) for (const button of this.board.querySelectorAll("button")) button.disabled = true;
-    if (this.text() === "" && !verdict) this.board.querySelector(".general")?.append(make("button", { value: TRANSACTIONS }, "transactions instead"));
-    this.help.replaceChildren(...board.help.flatMap(([form, meaning]) => [make("dt", {}, make("code", {}, form)), make("dd", {}, meaning)]));
-    this.tools.undo.disabled = this.tools.rewind.disabled = this.text() === "";
-    this.tools.step.disabled = this.ahead.length === 0;
-    // The keyboard keeps its place, although its button is gone.
-    if (focused && !(focused.isConnected && focused.matches(":enabled"))) {
-      const buttons = this.buttons();
-      buttons[Math.min(Math.max(place, 0), buttons.length - 1)].focus({ preventScroll: true });
-    }
-    const last = steps.at(-1);
-    if (stop) this.tell(true, `${stop.line > 0 ? `line ${stop.line}: ` : ""}${stop.what}`, [...stop.facts, ...printed]);
-    else if (last) this.tell(false, last.text, [last.comments.join(" "), last.text === "show" ? "" : last.said, ...printed]);
-    else this.tell(false, this.ahead.length > 0 ? "Click step to follow the script, or make a move of your own." : FIRST_MOVE, []);
-    if (stop && verdict) this.status.append(make("p", { className: verdict.won ? "won" : "" }, verdict.text));
-  }
-
-  /** Returns the buttons that can be pressed: those of the board, or else the tools. */
-  buttons() {
-    const enabled = (/** @type {Iterable<HTMLButtonElement>} */ all) => [...all].filter((button) => !button.disabled);
-    const moves = enabled(this.board.querySelectorAll("button"));
-    return moves.length > 0 ? moves : enabled(Object.values(this.tools));
+  /** @param {string} move */
+  move(move) {
+    if (this.playing) this.playing.byItself = true;
+    this.later(async () => {
+      if (await this.branch(move)) this.typed.value = "";
+    });
   }
 
   /**
-   * @param {boolean} hasStopped
+   * Makes a move in place of those that were still to come. Returns false if it is refused.
+   * @param {string} move
+   */
+  async branch(move) {
+    const [turns, at] = [this.turns, this.at];
+    this.turns = splitTurns(`${this.text()}${move.trim()}\n`);
+    this.at = this.turns.length - 1;
+    const played = await this.ask();
+    if (played.stop?.cause !== "wrong") return this.draw(played, true);
+    [this.turns, this.at] = [turns, at];
+    this.pause();
+    this.draw(await this.ask(), false);
+    this.tell(played.stop.what, played.stop.facts);
+    return false;
+  }
+
+  /**
+   * Makes the next move of the script, or else the one that the game suggests. Returns false if there is none.
+   * @param {boolean} byItself
+   */
+  async advance(byItself) {
+    if (this.played?.stop) return false;
+    if (this.at < this.turns.length - 1) return this.show(this.at + 1);
+    const next = this.played?.board.picture?.next;
+    return byItself && typeof next === "string" && this.branch(next);
+  }
+
+  /** @param {number} at */
+  async show(at) {
+    const isNext = at === this.at + 1;
+    this.at = Math.max(0, Math.min(at, this.turns.length - 1));
+    return this.draw(await this.ask(), isNext);
+  }
+
+  ask() {
+    // If the engine fails, the move that caused it can still be taken back.
+    this.tools.undo.ariaDisabled = String(this.at === 0);
+    if (document.activeElement !== this.script) this.script.value = this.text();
+    return this.engine(this.text());
+  }
+
+  async play() {
+    const playing = (this.playing = { byItself: this.at === this.turns.length - 1 });
+    const sleep = (/** @type {number} */ time) => new Promise((wake) => setTimeout(wake, time));
+    const reading = () => performance.now() + PACE.word * commentOf(this.turns[this.at]).split(" ").length;
+    [this.tools.play.textContent, this.status.ariaLive] = ["‖ pause", this.isOnTour() ? "polite" : "off"];
+    await this.turn;
+    for (let read = this.isOnTour() ? reading() : 0; this.playing === playing && this.root.isConnected; ) {
+      // Time stands still while the reader chooses a move, or has not read the last comment.
+      const isReading = commentOf(this.turns[this.at + 1] ?? "") !== "" && performance.now() < read;
+      if (isReading || this.view.isInUse() || document.hidden) {
+        await sleep(100);
+        continue;
+      }
+      await this.later(async () => this.playing === playing && !(await this.advance(playing.byItself)) && this.pause());
+      read = Math.max(read, reading());
+      await sleep(playing.byItself || this.isOnTour() ? PACE.move : PACE.sentence);
+    }
+  }
+
+  pause() {
+    [this.playing, this.tools.play.textContent, this.status.ariaLive] = [null, "▶ play", "polite"];
+  }
+
+  isOnTour() {
+    return this.tourEnd !== null && this.original.join("").startsWith(this.turns.join("")) && this.turns.length === this.original.length;
+  }
+
+  /** @param {boolean} isOpen */
+  unfold(isOpen) {
+    [this.side.hidden, this.tools.script.ariaExpanded] = [!isOpen, String(isOpen)];
+    this.script.scrollTop = this.script.scrollHeight;
+  }
+
+  /**
+   * @param {Played} played
+   * @param {boolean} isNext
+   */
+  draw(played, isNext) {
+    const { board, stop, verdict, broken } = (this.played = played);
+    const [coming, { play, step }] = [this.turns[this.at + 1], this.tools];
+    this.goal?.draw(verdict, this.text(), broken.length > 0);
+    const comment = (/** @type {string} */ text) => (text ? make("p", { className: "comment" }, text) : "");
+    if (this.isOnTour()) {
+      const text = this.turns.slice(0, this.at + 1).map(commentOf).findLast(Boolean) ?? "";
+      const isLast = !this.turns.slice(this.at + 1).some(commentOf);
+      if (this.status.textContent !== text) this.status.replaceChildren(make("p", { className: "guide" }, text, isLast ? (this.tourEnd ?? "") : ""));
+    } else {
+      const caption = drawCaption(played);
+      const start = coming ? "Press step or play to follow the script, or make a move of your own." : FIRST_MOVE[board.picture?.game ?? "raft"];
+      this.status.replaceChildren(comment(commentOf(this.turns[this.at])), ...(caption.length > 0 ? caption : [make("p", {}, start)]));
+    }
+    this.status.classList.toggle("stopped", this.status.querySelector(".alarm") !== null);
+    this.view.canMove = !stop;
+    this.view.extras = this.turns.join("") === "" && !this.goal ? [{ text: "clients t1 t2", label: "transactions instead" }] : [];
+    this.view.draw(board, isNext);
+    this.help.replaceChildren(...board.help.flatMap(([form, meaning]) => [make("dt", {}, make("code", {}, form)), make("dd", {}, meaning)]));
+    this.slider.max = String(this.turns.length - 1);
+    if (this.waiting < 2) this.slider.value = String(this.at);
+    this.slider.ariaValueText = `${this.at} of ${this.slider.max}`;
+    play.ariaDisabled = step.ariaDisabled = String(stop !== null || !(coming || board.picture?.next));
+    step.title = `makes the next move${coming ? `: ${moveOf(coming)}` : ""} (s)`;
+    if (stop && !board.picture) this.unfold(true);
+    return true;
+  }
+
+  /**
+   * Shows a refusal in place of the last result.
    * @param {string} title
    * @param {string[]} lines
    */
-  tell(hasStopped, title, lines) {
-    this.status.classList.toggle("stopped", hasStopped);
-    this.status.replaceChildren(make("b", {}, title), ...lines.map((line) => make("code", {}, line)));
+  tell(title, lines) {
+    this.status.classList.add("stopped");
+    this.status.replaceChildren(make("p", {}, make("b", {}, title)), ...lines.map((line) => make("code", {}, line)));
   }
 
   /** @param {KeyboardEvent} event */
   onKey(event) {
     const { target, key } = event;
-    if (!(target instanceof HTMLButtonElement) || event.ctrlKey || event.metaKey || event.altKey) return;
-    const rows = [...this.root.querySelectorAll(".buttons:has(:enabled)")];
-    const row = rows.findIndex((one) => one.contains(target));
-    const next = {
-      ArrowLeft: target.previousElementSibling,
-      ArrowRight: target.nextElementSibling,
-      ArrowUp: rows[row - 1]?.querySelector(":enabled"),
-      ArrowDown: rows[row + 1]?.querySelector(":enabled"),
-      "/": this.typed,
-    }[key];
-    if (next instanceof HTMLElement) next.focus();
-    else if (key === "u") this.tools.undo.click();
-    else if (key === "s") this.tools.step.click();
-    else return;
+    if (!(target instanceof HTMLButtonElement) || target.closest("dialog") || event.ctrlKey || event.metaKey || event.altKey) return;
+    const tool = { u: this.tools.undo, s: this.tools.step, p: this.tools.play }[key];
+    if (tool) tool.click();
+    else if (key !== "/") return;
+    else {
+      this.unfold(true);
+      this.typed.focus();
+    }
     event.preventDefault();
   }
 }

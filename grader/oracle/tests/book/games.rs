@@ -23,7 +23,7 @@ const WORDS: &str = "timeout deliver drop run cut log nodes stage expect leader 
 fn explore(node: &dyn Launch<RaftNode>, walks: u64) -> Played {
     let mut request = Request::default();
     request.walks = walks;
-    raft_suite::harness::play::play(node, &request, &mut ())
+    raft_game::play(node, &request, &mut ())
 }
 
 proptest! {
@@ -108,6 +108,87 @@ fn a_stop_has_its_line_and_its_cause() {
     assert_eq!(play(&"#".repeat(MAX_BYTES)).stop, None);
 }
 
+#[test]
+fn a_write_is_acknowledged_refused_or_unknown() {
+    let elected = "timeout n1\nrun\n";
+    for (moves, name, answer) in [
+        ("ann put x", "ann", "waiting"),
+        ("ann put x;run", "ann", "acknowledged"),
+        ("hold n1;ann put x;run", "ann", "waiting"),
+        ("ann put x at n2", "ann", "refused"),
+        ("ann put x at n2;ann retry at n1;run", "ann", "acknowledged"),
+        ("ann put x;crash n1", "ann", "unknown"),
+        ("ann put x;ann give up;run", "ann", "unknown"),
+        ("ann put x;ann give up;run;bob get;run", "bob", "x"),
+        ("cut n1;ann put x;timeout n2;run;heal n1;heartbeat n2;run", "ann", "refused"),
+        // A deposed leader must not refuse a write that its successor commits.
+        ("ann put x;deliver n1 n2;drop all;timeout n2;run", "ann", "acknowledged"),
+        ("cut n1;ann put x;timeout n2;run;compact n2;heal;heartbeat n2;run", "ann", "unknown"),
+        ("ann buy 7;bob buy 7;run", "bob", "taken"),
+        ("ann buy 7;bob buy 77;run;cy get;run", "cy", "nothing"),
+        // The state of a node survives a restart, and travels in a snapshot.
+        ("ann buy 7;run;compact n1;restart n1;timeout n1;run;bob buy 7;run", "bob", "taken"),
+        (
+            "cut n3;ann put x;run;compact n1;heal;heartbeat n1;run;timeout n3;run;bob get;run",
+            "bob",
+            "x",
+        ),
+    ] {
+        let played =
+            play(&format!("{elected}{}\nexpect {name} {answer}", moves.replace(';', "\n")));
+        assert_eq!(played.stop, None, "{played}");
+    }
+}
+
+#[test]
+fn a_refused_move_names_its_remedy() {
+    for (script, remedy) in [
+        ("propose n1", "`timeout`"),
+        ("ann put x", "`timeout n1`"),
+        ("timeout n1\nrun\nann put x\nann get", "`ann give up`"),
+        ("crash n1\ntimeout n1", "`restart`"),
+        ("deliver n1 n2", "`show`"),
+        ("nodes 4", "3 or 5"),
+        ("t1 prewrite", "`clients t1 t2`"),
+        ("clients t1\nt1 prewrite", "`t1 put x 1`"),
+        ("clients t1\nt1 check alice", "`get`"),
+    ] {
+        let stop = play(script).stop.unwrap();
+        assert!(format!("{stop}{:?}", stop.facts).contains(remedy), "{script}: {stop:?}");
+    }
+    let guessed = "> clients a b\n> a take start_ts\na prewrite x 1\na take commit_ts\nb get x\nb check x\nexpect alive";
+    assert_eq!(play(guessed).stop, None);
+}
+
+#[test]
+fn a_missing_primary_is_alive_until_the_lock_in_hand_expires() {
+    let opening = "clients a b\na put x 1\na put y 1\na prewrite y\nb get y\n";
+    assert_eq!(
+        play(&format!("{opening}b check\nexpect alive\nwait\nb check\nexpect rolled back")).stop,
+        None
+    );
+}
+
+#[test]
+fn a_group_that_plays_by_itself_serves_clients_after_a_crash() {
+    let mut script = String::new();
+    for count in 0..150 {
+        let played = play(&script);
+        assert_eq!(played.stop, None, "{played}");
+        let picture = &played.board.picture;
+        let nodes = picture["nodes"].as_array().unwrap();
+        let next = match nodes.iter().find(|node| node["role"] == "leader") {
+            Some(leader) if count == 50 => format!("crash n{}", leader["id"]),
+            _ => picture["next"].as_str().unwrap().to_owned(),
+        };
+        script = script + &next + "\n";
+    }
+    let text = play(&script).to_string().split_whitespace().collect::<Vec<_>>().join(" ");
+    let (before, after) = text.split_once("> crash").unwrap();
+    assert!(before.contains("is acknowledged") && after.contains("becomes the leader"), "{text}");
+    assert!(after.contains(" reads v"), "{text}");
+}
+
 /// A node that takes every candidate's log for the best one.
 #[derive(Default)]
 struct Credulous(Node);
@@ -130,6 +211,31 @@ fn the_search_finds_a_short_script_for_a_faulty_raft_only() {
     assert!(found.stop.is_some() && found.steps.len() <= 8, "{found}");
     assert_eq!(explore(&InProcess(Node::default), 300).stop, None);
     assert_eq!(explore(&InProcess(crate::track::Subject::default), 300).stop, None);
+}
+
+#[test]
+fn a_broken_rule_is_told_and_ends_every_script_but_a_puzzle() {
+    let mut request = Request::new(
+        "timeout n1\nrun\ncut n3\nann buy 7\nrun\nrestart n2\ncut n1\nheal n2 n3\ntimeout n3\nrun\nheal",
+    );
+    let played = raft_game::play(&InProcess(Credulous::default), &request, &mut ());
+    assert!(
+        played.stop.as_ref().is_some_and(|stop| stop.what.contains("Leader Completeness")),
+        "{played}"
+    );
+    assert!(played.steps[9].said.starts_with("n2 votes for n3, although"), "{played}");
+    request.goes_on = true;
+    let played = raft_game::play(&InProcess(Credulous::default), &request, &mut ());
+    assert_eq!((&played.stop, played.broken[0].line, played.steps.len()), (&None, 10, 11));
+}
+
+#[test]
+fn the_engines_alone_still_play_scripts() {
+    let (node, store) = (InProcess(Node::default), InProcess(Store::default));
+    let [raft, txn] = ["figure-8", "transfer"]
+        .map(|name| Request::new(&read(format!("docs/scripts/{name}.play"))));
+    assert_eq!(raft_suite::harness::play::play(&node, &raft, &mut ()).stop, None);
+    assert_eq!(txn_suite::harness::play::play(&store, &txn, &mut ()).stop, None);
 }
 
 /// A node that refuses every append, so that its leader probes forever.
@@ -193,7 +299,7 @@ fn a_faulty_store_breaks_a_named_rule() {
         (records, "clients a b\na put x 1\nb put x 2\na commit\nb commit", "an update is lost"),
         (locks, "clients a\na put x 1\na put y 1\na prewrite y\na commit", "not atomic"),
     ] {
-        let played = txn_suite::harness::play::play(store, &Request::new(script), &mut ());
+        let played = txn_game::play(store, &Request::new(script), &mut ());
         assert!(played.stop.as_ref().is_some_and(|stop| stop.what.contains(rule)), "{played}");
     }
 }

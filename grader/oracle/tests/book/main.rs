@@ -18,7 +18,7 @@ mod track;
 
 mod games;
 mod histories;
+mod reasons;
 mod resolve;
-mod schedules;
 mod scripts;
 mod store;

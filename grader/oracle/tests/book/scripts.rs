@@ -16,10 +16,10 @@ pub fn play(script: &str) -> Played {
     let request = Request::new(script);
     if Script::parse(script).is_ok_and(|script| script.is_about_transactions()) {
         let store = InProcess(crate::project4::subject::Store::default);
-        txn_suite::harness::play::play(&store, &request, &mut ())
+        txn_game::play(&store, &request, &mut ())
     } else {
         let node = InProcess(crate::project2::subject::Node::default);
-        raft_suite::harness::play::play(&node, &request, &mut ())
+        raft_game::play(&node, &request, &mut ())
     }
 }
 
@@ -27,7 +27,7 @@ pub fn read(path: impl AsRef<Path>) -> String {
     fs::read_to_string(Path::new(ROOT).join(path)).unwrap()
 }
 
-fn files(folder: &str) -> Vec<PathBuf> {
+pub fn files(folder: &str) -> Vec<PathBuf> {
     let all = fs::read_dir(Path::new(ROOT).join(folder)).unwrap();
     all.map(|entry| entry.unwrap().path()).filter(|path| path.is_file()).collect()
 }
@@ -43,7 +43,11 @@ fn the_chapters_show_the_real_output_of_every_script() {
             unused.retain(|path| !path.ends_with(script));
             let played = play(&read(script));
             assert_eq!(played.stop, None, "{script}");
-            *part = format!("{script}\n{played}```{}", part.split_once("```").unwrap().1);
+            // A block that ends with an ellipsis leaves out the last state.
+            let (block, rest) = part.split_once("```").unwrap();
+            let moves: String = played.steps.iter().map(ToString::to_string).collect();
+            let shown = if block.ends_with("...\n") { moves + "...\n" } else { played.to_string() };
+            *part = format!("{script}\n{shown}```{rest}");
         }
         let new = parts.join(BLOCK);
         if new != old {
@@ -58,8 +62,9 @@ fn the_chapters_show_the_real_output_of_every_script() {
 #[test]
 fn the_small_raft_can_follow_every_script() {
     let node = InProcess(crate::track::Subject::default);
-    for script in files("docs/scripts").iter().map(read).filter(|s| !s.starts_with("clients")) {
-        let played = raft_suite::harness::play::play(&node, &Request::new(&script), &mut ());
+    let scripts = files("docs/scripts").into_iter().chain(["docs/tour.play".into()]);
+    for script in scripts.map(read).filter(|s| !s.starts_with("clients")) {
+        let played = raft_game::play(&node, &Request::new(&script), &mut ());
         assert_eq!(played.stop, None, "{played}");
     }
 }

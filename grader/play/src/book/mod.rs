@@ -1,7 +1,8 @@
 //! `cargo grade book`: builds the book as a website, in which each script can be played.
 //!
 //! mdBook makes the pages. This module adds one more, the [player], and a script that opens it below
-//! each example. So the Markdown stays plain, and a chapter loads no module until a reader asks.
+//! each example. So the Markdown stays plain. A chapter loads no module until a reader asks, and the
+//! overview loads it after its text.
 
 mod links;
 mod player;

@@ -7,61 +7,217 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
-use crate::Page;
 use crate::browser::{self, Browser};
+use crate::page::Page;
 use crate::puzzles::{self, read, root};
+use crate::skip;
+
+/// A laptop and a phone.
+const SCREENS: [(u32, u32); 2] = [(1280, 720), (390, 664)];
+
+/// Five nodes with messages on nearly all links.
+const CROWD: &str = "nodes 5;timeout n1;run;propose n1;run;cut n4 n5;hold n3;propose n1;read n1;\
+    timeout n2;timeout n4;timeout n5;deliver n2 n3;deliver n4 n2;deliver n1 n4;duplicate n5 n1";
 
 impl Page {
     fn of_book() -> Page {
-        Page(Browser::start(&browser::chromium().expect("Chromium is installed"), 1280, 800))
+        Page(Browser::start(&browser::chromium().expect("Chromium is installed"), 1280, 720))
     }
 
     fn visit(&mut self, page: &str) {
         self.0.open("about:blank");
         self.0.open(&format!("file://{}/docs/book/{page}", root().display()));
+        self.wait();
     }
 
-    /// Presses a chapter's first button. A page cannot see into a frame from another file, so this
-    /// goes on at the frame's address.
-    fn play_in(&mut self, chapter: &str) {
+    /// Opens a game in a chapter, with the first button after an anchor, and checks that its frame is
+    /// on the screen. A page cannot see into a frame from another file. So this goes on at the frame's
+    /// address, in a window of the frame's size.
+    fn play_in(&mut self, chapter: &str, (width, height): (u32, u32)) {
+        self.0.resize(width, height);
         self.visit(chapter);
-        assert_eq!(self.0.eval("frames.length"), 0, "the module is loaded before its use");
-        self.click(".live button");
-        self.0.until("document.querySelector('.live iframe').height > 300");
-        let address = self.0.eval("document.querySelector('.live iframe').getAttribute('src')");
-        self.visit(address.as_str().unwrap());
-        self.wait();
+        if let Some((_, anchor)) = chapter.split_once('#') {
+            assert_eq!(self.0.eval("frames.length"), 0, "the module is loaded before its use");
+            self.0.eval(&format!(
+                "[...document.querySelectorAll('.live button')].find((it) =>
+                   document.getElementById({anchor:?}).compareDocumentPosition(it) & 4).id = 'chosen'"
+            ));
+            self.click("#chosen");
+        }
+        self.0.until("document.querySelector('.live iframe') !== null");
+        let frame = self.0.eval(
+            "{ const it = document.querySelector('.live iframe'), { top, bottom } = it.getBoundingClientRect();
+               [it.getAttribute('src'), it.clientWidth, it.clientHeight, top >= 50 && bottom <= innerHeight, top, bottom] }",
+        );
+        assert_eq!(frame[3], true, "the frame is off the screen: {frame}");
+        let size = |at: usize| u32::try_from(frame[at].as_u64().unwrap()).unwrap();
+        self.0.resize(size(1), size(2));
+        self.visit(frame[0].as_str().unwrap());
+        self.0.eval("document.body.classList.add('framed'); new Promise(requestAnimationFrame)");
     }
 
-    #[track_caller]
-    fn says(&mut self, part: &str) {
-        self.wait();
-        let status = self.0.eval("document.querySelector('.status').textContent");
-        assert!(status.as_str().unwrap().contains(part), "{status}");
+    fn set_media(&mut self, name: &str, value: &str) {
+        self.0.call(
+            "Emulation.setEmulatedMedia",
+            json!({ "features": [{ "name": name, "value": value }] }),
+        );
+    }
+}
+
+fn link_to(script: &str, puzzle: &str) -> String {
+    format!("live.html#{puzzle}script={}", script.replace(['\n', ';'], "%0A").replace(' ', "+"))
+}
+
+#[test]
+#[ignore = "needs the built book"]
+fn the_tour_starts_by_itself_and_ends_at_the_first_puzzle() {
+    let mut page = Page::of_book();
+    page.play_in("index.html", SCREENS[0]);
+    page.0.until("document.querySelector('.node.leader') !== null");
+    page.click("[data-key='node 1']");
+    page.click("[value='crash n1']");
+    page.0.until("document.querySelector('.node.leader:not(.top)') !== null");
+    page.click(".play");
+    assert!(page.script().contains("crash n1\n"));
+
+    page.set_media("prefers-reduced-motion", "reduce");
+    for screen in SCREENS {
+        page.play_in("index.html", screen);
+        assert_eq!(page.text(".play"), "▶ play");
+        while page.script() != read("docs/tour.play") {
+            assert!(!page.text(".board").contains('@') && !page.text(".status").is_empty());
+            page.is_in_view();
+            page.click(".step");
+            assert_eq!(page.0.eval("document.querySelector('.ghost')"), Value::Null);
+        }
+        page.click(".status a");
+        page.0.until("document.querySelector('.goal')?.textContent.includes('Two votes') === true");
     }
 }
 
 #[test]
 #[ignore = "needs the built book"]
-fn a_reader_elects_a_leader_and_shares_a_solved_puzzle() {
+fn each_puzzle_gets_two_stars_by_clicks() {
     let mut page = Page::of_book();
-    page.play_in("play.html");
-    (0..2).for_each(|_| page.click("[title^='makes the next']"));
-    page.click("[value='deliver n1 n3 vote']");
-    page.click("[value='deliver n3 n1 vote']");
-    page.says("n1: leader in term 1");
-    page.click("[title^='returns']");
+    for puzzle in puzzles::all() {
+        let name = puzzle["name"].as_str().unwrap();
+        let screens = if ["figure-8", "late-prewrite"].contains(&name) {
+            &SCREENS[..]
+        } else {
+            &SCREENS[1..]
+        };
+        for screen in screens {
+            page.play_in(&format!("break-it.html#{name}"), *screen);
+            // Undo keeps the opening, which chooses the game.
+            page.click(".undo");
+            let script = read(&format!("grader/live/solutions/{name}-harm.play"));
+            script
+                .lines()
+                .filter(|line| !line.starts_with("clients"))
+                .for_each(|line| page.make(line));
+            assert!(page.text(".goal").starts_with("★★ Solved"), "{name}");
+            page.says("Harm: ");
+            assert!(page.0.eval("document.querySelectorAll('.wronged').length").as_u64() > Some(0));
+        }
+    }
+    page.visit("break-it.html");
+    assert_eq!(page.text(".live button"), "Play this puzzle ★★");
+}
+
+#[test]
+#[ignore = "needs the built book"]
+fn every_message_of_a_crowded_board_can_be_selected() {
+    let mut page = Page::of_book();
+    for screen in SCREENS {
+        page.play_in("play.html#raft", screen);
+        page.0.eval(&format!("location = {:?}", link_to(CROWD, "")));
+        page.0.until("document.querySelectorAll('.chip.thing').length > 12");
+        page.is_in_view();
+        let keys = page.0.eval(
+            "[...document.querySelectorAll('.chip.thing, .node')].map((it) => it.dataset.key)",
+        );
+        for key in keys.as_array().unwrap() {
+            page.click(&format!("[data-key={key}]"));
+            page.0.press("Escape");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs the built book"]
+fn axe_finds_nothing_serious() {
+    let Some(axe) = std::env::var_os("TINYKV_AXE") else {
+        return skip::skip("TINYKV_AXE does not name the file axe.min.js of axe-core");
+    };
+    let (axe, mut page) = (fs::read_to_string(axe).unwrap(), Page::of_book());
+    let won = |name| {
+        link_to(
+            &read(&format!("grader/live/solutions/{name}-harm.play")),
+            &format!("puzzle={name}&"),
+        )
+    };
+    for (theme, (width, height)) in
+        ["light", "dark"].into_iter().flat_map(|theme| SCREENS.map(|screen| (theme, screen)))
+    {
+        page.set_media("prefers-color-scheme", theme);
+        page.0.resize(width, height);
+        for (address, button) in [
+            (link_to(CROWD, ""), ".node"),
+            (won("figure-8"), ".script"),
+            (won("figure-8"), ".compare"),
+            (won("expired-lock"), ".actor"),
+            ("live.html#example=dies-after-commit".into(), ".turn"),
+        ] {
+            page.visit(&address);
+            page.click(button);
+            page.0.eval(&format!("{axe}; null"));
+            let serious = page.0.eval(
+                "axe.run().then(({ violations }) => violations.filter(({ impact }) => ['serious', 'critical'].includes(impact))
+                   .map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`))",
+            );
+            assert_eq!(serious, json!([]), "{theme}, {width}, {button}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs the built book"]
+fn a_reader_branches_off_an_example_and_shares_a_solved_puzzle() {
+    let mut page = Page::of_book();
+    page.play_in("play.html#raft", SCREENS[0]);
+    page.click(".step");
+    page.make("deliver n1 n3 vote");
+    page.make("deliver n3 n1 vote");
+    page.says("n1 becomes the leader of term 1");
+    page.make("propose n1");
+    // The middle of the slider is after the second move.
+    page.click("[type=range]");
+    page.make("crash n1");
+    assert_eq!(page.script(), "stage 2aa\ntimeout n1\ndeliver n1 n3 vote\ncrash n1\n");
+    page.click(".script");
+    page.click(".reset");
     assert_eq!(page.script(), read("docs/scripts/election.play"));
 
-    page.play_in("break-it.html");
-    for line in read("grader/live/solutions/two-votes.play").lines() {
-        page.click(&format!("[value='{line}']"));
-    }
-    page.says("Solved.");
-    page.click("[title^='gives a link']");
+    page.play_in("break-it.html#two-votes", SCREENS[0]);
+    read("grader/live/solutions/two-votes.play").lines().for_each(|line| page.make(line));
+    page.click(".share");
     let link = page.0.eval("document.querySelector('.status input').value.split('/').pop()");
     page.visit(link.as_str().unwrap());
-    page.says("Solved.");
+    assert!(page.text(".goal").starts_with("★☆ Solved"));
+    page.click(".compare");
+    assert!(page.text(".sides section").contains("although"));
+    assert!(page.text(".sides section + section").contains("it has voted for"));
+    page.click(".close");
+    page.click(".goal .next");
+    page.0.until("document.querySelector('.goal').textContent.includes('Late yes')");
+    page.click(".goal [target]");
+    page.0.until("document.querySelector(':target')?.id === 'late-yes'");
+
+    // A game that plays by itself stops at the limit of a script.
+    page.visit(&link_to(&"heal;".repeat(999), ""));
+    page.click(".play");
+    page.0.until("document.querySelector('.status').textContent.includes('1000 moves')");
+    assert_eq!((page.script().lines().count(), &*page.text(".play")), (1_000, "▶ play"));
 
     for (link, part) in [
         ("puzzle=none", "This link is damaged"),
@@ -75,9 +231,9 @@ fn a_reader_elects_a_leader_and_shares_a_solved_puzzle() {
     }
     let panic = page.0.eval("ask({}).catch((error) => error.message)");
     assert!(panic.as_str().unwrap().starts_with("The code panicked at"), "{panic}");
-    page.click("[title^='takes back all']");
-    page.click("[value='timeout n1']");
-    page.says("n1: candidate");
+    page.click(".undo");
+    page.make("timeout n1");
+    page.says("n1's timer runs out");
 }
 
 #[test]
@@ -95,7 +251,7 @@ fn the_module_is_small_and_gives_the_traces_of_the_program() {
     let examples = examples.map(|file| (fs::read_to_string(file.unwrap().path()).unwrap(), None));
     let solution = |puzzle: Value| {
         let name = puzzle["name"].as_str().unwrap();
-        (read(&format!("grader/live/solutions/{name}.play")), Some(puzzle))
+        (read(&format!("grader/live/solutions/{name}-harm.play")), Some(puzzle))
     };
     for (script, puzzle) in examples.chain(puzzles::all().into_iter().map(solution)) {
         let question = json!({ "request": { "script": script, "trace": true }, "puzzle": puzzle });

@@ -9,6 +9,7 @@ mod browser;
 mod skip;
 
 mod book;
+mod page;
 mod puzzles;
 
 use std::fs;
@@ -18,6 +19,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use browser::Browser;
+use page::Page;
 use serde_json::json;
 
 const FIGURE_8: &str = include_str!("../../../../docs/scripts/figure-8.play");
@@ -56,7 +58,14 @@ fn a_game_at_the_prompt_becomes_a_test() {
     let wrong =
         "\u{feff}Timeout N1\r\nExpect leader n1\r\n".encode_utf16().flat_map(u16::to_le_bytes);
     fs::write(folder.join("early.play"), wrong.collect::<Vec<u8>>()).unwrap();
-    check(Some(folder), "", 1, &["early.play, line 2: the leader", "1 of 2 scripts pass"]);
+    fs::write(folder.join("notes.txt"), "").unwrap();
+    fs::write(folder.join("late.Play.TXT"), "heal").unwrap();
+    check(
+        Some(folder),
+        "",
+        1,
+        &["notes.txt, whose name", "early.play, line 2: the leader", "2 of 3 scripts pass"],
+    );
     check(Some(&folder.join("early.play")), "", 1, &["failed: line 2", "seen:     none"]);
 }
 
@@ -99,65 +108,22 @@ fn the_server_refuses_other_hosts_and_origins() {
     }
 }
 
-struct Page(Browser);
-
-impl Page {
-    fn wait(&mut self) {
-        // Another build may hold cargo's lock for minutes, and the server then waits for it.
-        while self.0.eval("document.querySelector('.player')?.ariaBusy") == "true" {
-            std::thread::sleep(std::time::Duration::from_millis(20));
-        }
-    }
-
-    fn click(&mut self, selector: &str) {
-        let mut mouse = self.0.eval(&format!(
-            "{{ const it = document.querySelector({selector:?}); it.scrollIntoView({{ block: 'center' }});
-               const box = it.getBoundingClientRect();
-               ({{ x: box.x + 5, y: box.y + 5, button: 'left', clickCount: 1 }}) }}"
-        ));
-        for kind in ["mousePressed", "mouseReleased"] {
-            mouse["type"] = json!(kind);
-            self.0.call("Input.dispatchMouseEvent", mouse.clone());
-        }
-        self.wait();
-    }
-
-    fn enter(&mut self) {
-        let key = json!({ "type": "keyDown", "key": "Enter", "text": "\r" });
-        self.0.call("Input.dispatchKeyEvent", key);
-        self.wait();
-    }
-
-    /// Returns the three logs, with a star after each committed entry.
-    fn logs(&mut self) -> serde_json::Value {
-        self.0.eval(
-            "[...document.querySelectorAll('.log')].map((log) => [...log.children]
-               .map((cell) => cell.textContent + (cell.matches('.committed') ? '*' : '')).join())",
-        )
-    }
-
-    fn script(&mut self) -> String {
-        self.wait();
-        self.0.eval("document.querySelector('textarea').value").as_str().unwrap().to_owned()
-    }
-}
-
 #[test]
 fn figure_8_is_played_by_clicks_and_continued_by_keys() {
     let Some(chromium) = browser::chromium() else {
         return skip::skip("there is no chromium on the PATH (or TINYKV_CHROMIUM)");
     };
-    let (server, mut page) = (Server::start(), Page(Browser::start(&chromium, 1280, 800)));
+    let (server, mut page) = (Server::start(), Page(Browser::start(&chromium, 1280, 720)));
     page.0.open(&format!("http://{}/", server.host));
     page.0.until("document.querySelector('.player') !== null");
     let mut clicked = page.script();
     for line in FIGURE_8.lines() {
         match line.split(' ').next().unwrap() {
             "#" | "stage" => {}
-            "show" => assert_eq!(page.logs(), json!(["1@1,2@1 v1,3@3", "1@1,2@1 v1", "1@2"])),
-            "expect" => assert_eq!(page.logs()[1], "1@2*,2@4*"),
+            "show" => assert_eq!(page.logs(), json!(["–1,v11,–3", "–1,v11", "–2"])),
+            "expect" => assert_eq!(page.logs()[1], "–2*,–4*"),
             _ => {
-                page.click(&format!("button[value='{line}']"));
+                page.make(line);
                 clicked = clicked + line + "\n";
             }
         }
@@ -168,14 +134,18 @@ fn figure_8_is_played_by_clicks_and_continued_by_keys() {
     assert_eq!(page.script() + "run\n", clicked);
     page.0.press("s");
     assert_eq!(page.script(), clicked);
-    (0..9).for_each(|_| page.0.press("ArrowUp"));
-    page.0.press("ArrowDown");
+    // The keyboard is at n1, which is down.
     page.enter();
+    page.0.press("Escape");
+    page.0.press("ArrowRight");
+    page.0.press("ArrowLeft");
+    (0..2).for_each(|_| page.enter());
     page.0.press("/");
     page.0.call("Input.insertText", json!({ "text": "propose n3 <i>x" }));
     page.enter();
     assert_eq!(page.script(), clicked + "restart n1\npropose n3 <i>x\n");
-    assert_eq!(page.logs()[2], "1@2*,2@4*,3@4 <i>x");
+    assert_eq!(page.logs()[2], "–2*,–4*,<i>x4");
+    page.says("write <i>x.");
 
     page.0.open(&format!("http://{}/timeline", server.host));
     page.0.until("window.page?.model.jumps.election.length === 4");

@@ -34,13 +34,24 @@ fn each_puzzle_has_a_solution_and_the_empty_script_loses() {
     let empty = tempfile::NamedTempFile::new().unwrap();
     let empty = empty.path().to_str().unwrap();
     for (puzzle, section) in all().iter().zip(sections) {
-        let [name, rule, goal] = ["name", "rule", "goal"].map(|key| puzzle[key].as_str().unwrap());
-        for part in [&format!("--puzzle {name} "), rule, goal, "First hint", "Second hint"] {
+        let [name, rule, goal, harm] =
+            ["name", "rule", "goal", "harm"].map(|key| puzzle[key].as_str().unwrap());
+        for part in [
+            &format!("--puzzle {name} "),
+            rule,
+            goal,
+            harm,
+            "Second hint",
+            "Hint for the second star",
+        ] {
             assert!(section.contains(part), "the book's {name} lacks `{part}`");
         }
-        let solution = format!("grader/live/solutions/{name}.play");
-        let (_, text) = judge(name, &[&solution, empty, "docs/scripts"]);
-        assert!(text.contains(&format!("ok      {solution}")), "{text}");
+        let [one, two] = ["", "-harm"].map(|end| format!("grader/live/solutions/{name}{end}.play"));
+        let (_, text) = judge(name, &[&one, &two, empty, "docs/scripts"]);
+        assert!(
+            text.contains(&format!("ok      {one}, one star\nok      {two}, two stars")),
+            "{text}"
+        );
         assert!(text.contains(&format!("failed  {empty}, Not solved")), "{text}");
         assert!(section.contains("(practice)") || !text.contains("ok      docs"), "{text}");
     }
@@ -54,6 +65,15 @@ fn only_the_goal_wins() {
         "timeout n1\ndeliver n1 n2\ntimeout n2\nrun n2 n3\ntimeout n1\ntimeout n1\nrun";
     for (name, script, code, part) in [
         ("Late yes", &*two_leaders, 0, "Solved. A vote is"),
+        ("late-yes", &two_leaders, 0, "differs from line 5 on"),
+        // Lines after the goal cannot take the star away.
+        ("late-yes", &format!("{two_leaders}deliver n9 n9"), 0, "1 of 2"),
+        (
+            "stale-read",
+            &read("grader/live/solutions/stale-read-harm.play"),
+            0,
+            "read at n1: nothing (contradiction)",
+        ),
         ("late-yes", lost_entry, 1, "the goal is different"),
         ("two-votes", "changed its vote", 1, "stops before the goal"),
         ("stale-read", &two_leaders, 1, "no promise is broken"),

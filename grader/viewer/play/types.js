@@ -1,0 +1,33 @@
+// The answers of a game. `sim::play` and each game's `picture.rs` write them. The page only draws them,
+// and knows no rule of any game.
+
+/**
+ * @typedef {{ text: string, label: string }} Offer
+ * @typedef {{ index: number, term: number, value: string, committed: boolean, durable: boolean }} Cell
+ * @typedef {{ id: number, role: string, term: number, vote: number, held: number | null, timer: number | null, log: Cell[], moves: Offer[] }} RaftNode
+ * @typedef {{ a: number, b: number, cut: boolean, moves: Offer[] }} Link
+ * @typedef {{ from: number, to: number, kind: string, word: string, sign: string, text: string, notation: string }} Message
+ * @typedef {{ client: string, request: string, node: number, answer: string, isValue: boolean, span: [number, number], wronged: boolean, moves: Offer[] }} Attempt
+ * @typedef {{ game: "raft", caption: string[], moves: Offer[], nodes: RaftNode[], links: Link[], flights: (Message & { moves: Offer[] })[], motions: (Message & { lost: boolean })[], requests: Attempt[], next: string | null }} RaftPicture
+ *
+ * @typedef {{ at: number, kind: string, word: string, owner: string | null }} Version
+ * @typedef {{ name: string, records: Version[], lock: (Version & { primary: string, expired: boolean }) | null }} Key
+ * @typedef {{ name: string, state: string, start: number, commit: number, deeds: string[], wronged: boolean, moves: Offer[] }} Client
+ * @typedef {{ game: "transactions", caption: string[], moves: Offer[], keys: Key[], moreKeys: number, clients: Client[], next?: undefined }} TxnPicture
+ *
+ * @typedef {{ title: string, rows: { text: string }[] }} Panel
+ * @typedef {{ panels: Panel[], help: [string, string][], picture: RaftPicture | TxnPicture | null }} Board
+ * @typedef {{ line: number, comments: string[], text: string, said: string }} Step
+ * @typedef {{ cause: string, line: number, what: string, facts: string[] }} Stop
+ * @typedef {{ won: boolean, stars: number, text: string, fork: { line: number } | null }} Verdict
+ * @typedef {{ steps: Step[], board: Board, stop: Stop | null, broken: Stop[], harm: Stop | null, printed?: string[], verdict: Verdict | null }} Played
+ * @typedef {{ name: string, opening: string, rule: string, goal: string, harm: string }} Puzzle
+ * @typedef {(script: string, withRule?: boolean) => Promise<Played>} Engine
+ *
+ * A line of a menu: a text, its notation, and the moves that concern it.
+ * @typedef {{ text: string, code?: string, moves: Offer[] }} Choice
+ * Makes a button that opens a menu. Its key is the same in every picture, so the keyboard keeps its place.
+ * @typedef {(key: string, className: string, choices: Choice[], ...children: (Node | string)[]) => HTMLButtonElement} Thing
+ */
+
+export {};
