@@ -78,7 +78,7 @@ export class BoardView {
 
     /** @type {Thing} */
     const thing = (key, className, choices, ...children) => {
-      const made = make("button", { className: `thing ${className}`, ariaLabel: choices[0].text, ariaExpanded: "false" }, ...children);
+      const made = make("button", { className: `thing ${className}`, title: choices[0].text, ariaExpanded: "false" }, ...children);
       const offered = choices.map((choice) => ({ ...choice, moves: this.canMove ? choice.moves : [] }));
       Object.assign(made.dataset, { key, moves: JSON.stringify(offered.flatMap(({ moves }) => moves.map(({ text }) => text))) });
       made.onclick = () => (made.ariaExpanded === "true" ? this.close() : this.open(made, offered));

@@ -47,7 +47,7 @@ export function drawTimeline({ keys, moreKeys, clients }) {
     if (state === "running") put(span("snapshot", make("b", {}, `${name} sees`)), `1 / ${column(start)} / ${axis}`);
     if (commit > 0) put(span("snapshot commit", make("b", {}, `${name} commits`)), `1 / ${column(commit)} / ${axis}`);
   }
-  put(span("tick", "time"), `${axis} / 1`);
+  put(span("tick", "time"), `${axis} / 1 / auto / -1`);
   for (const stamp of stamps) put(span("tick", String(stamp)), `${axis} / ${column(stamp)}`);
 
   const kinds = keys.flatMap(({ records }) => records.map(({ kind }) => kind));

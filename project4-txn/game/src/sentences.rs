@@ -31,7 +31,7 @@ impl Move<'_> {
     pub fn tell(&self) -> Vec<String> {
         let Client { name, start_ts: start, commit_ts: commit, changes, .. } = self.after;
         let begins =
-            (self.before.start_ts != *start).then(|| format!("Its transaction begins at {start}."));
+            (self.before.start_ts != *start).then(|| format!("{name} has begun at {start}."));
         let said = match *self.words {
             ["begin"] => {
                 return vec![format!(

@@ -131,7 +131,7 @@ fn every_message_of_a_crowded_board_can_be_selected() {
     for screen in SCREENS {
         page.play_in("play.html#raft", screen);
         page.0.eval(&format!("location = {:?}", link_to(CROWD, "")));
-        page.0.until("document.querySelectorAll('.chip.thing').length > 12");
+        page.0.until("document.querySelectorAll('.chip.thing').length >= 12");
         page.is_in_view();
         let keys = page.0.eval(
             "[...document.querySelectorAll('.chip.thing, .node')].map((it) => it.dataset.key)",

@@ -134,11 +134,10 @@ fn figure_8_is_played_by_clicks_and_continued_by_keys() {
     assert_eq!(page.script() + "run\n", clicked);
     page.0.press("s");
     assert_eq!(page.script(), clicked);
-    // The keyboard is at n1, which is down.
+    // The keyboard is at n3, which was selected last. Two places before it is n1, which is down.
     page.enter();
     page.0.press("Escape");
-    page.0.press("ArrowRight");
-    page.0.press("ArrowLeft");
+    (0..2).for_each(|_| page.0.press("ArrowLeft"));
     (0..2).for_each(|_| page.enter());
     page.0.press("/");
     page.0.call("Input.insertText", json!({ "text": "propose n3 <i>x" }));

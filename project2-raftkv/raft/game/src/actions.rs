@@ -63,9 +63,7 @@ pub(crate) fn tell(
         Move::Run(..) | Move::DropAll if witness.ended.is_empty() => {
             vec!["No such message is in flight, so nothing happens.".into()]
         }
-        Move::Run(..) if arrived > 1 => {
-            highlights(&witness.sentences, if answers.is_empty() { 2 } else { 1 })
-        }
+        Move::Run(..) if arrived > 1 => highlights(&witness.sentences, !answers.is_empty()),
         Move::Message(..) | Move::Run(..) | Move::DropAll => {
             witness.sentences.iter().map(|sentence| sentence.text.clone()).collect()
         }
@@ -78,8 +76,8 @@ pub(crate) fn tell(
     said
 }
 
-/// Picks the most important sentences, and puts the most important one first.
-fn highlights(sentences: &[Sentence], most: usize) -> Vec<String> {
+/// Picks the most important sentences, the highest first. Beside the answers of clients, one is enough.
+fn highlights(sentences: &[Sentence], has_answers: bool) -> Vec<String> {
     let mut picked: Vec<usize> = (0..sentences.len()).collect();
     // A later commit includes the earlier ones. The first strange action causes the later ones.
     picked.sort_by_key(|at| {
@@ -93,9 +91,9 @@ fn highlights(sentences: &[Sentence], most: usize) -> Vec<String> {
         topics.push(topic);
         is_new
     });
-    let is_eventful = picked.iter().any(|at| sentences[*at].rank >= Rank::Stored);
+    let is_eventful = has_answers || picked.iter().any(|at| sentences[*at].rank >= Rank::Stored);
     picked.retain(|at| !is_eventful || sentences[*at].rank >= Rank::Stored);
-    picked.truncate(most);
+    picked.truncate(if has_answers { 1 } else { 2 });
     picked.into_iter().map(|at| sentences[at].text.clone()).collect()
 }
 

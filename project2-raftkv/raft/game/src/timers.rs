@@ -47,8 +47,10 @@ impl Timers {
     pub fn follow(&mut self, group: &Group<'_>, next: &Move, contacts: &BTreeSet<u64>) {
         match *next {
             Move::At(id, action @ (Action::Timeout | Action::Heartbeat)) => {
-                self.now = self.timers.values().map(|timer| timer.due).min().unwrap_or(self.now);
-                self.timers.remove(&id);
+                // If a person lets a timer run out early, no other one runs out with it.
+                let first = self.timers.values().map(|timer| timer.due).min().unwrap_or(self.now);
+                let is_due = self.timers.remove(&id).is_some_and(|timer| timer.due == first);
+                self.now = if is_due { first } else { self.now.midpoint(first) };
                 self.idle_leader = (action == Action::Heartbeat).then_some(id);
             }
             Move::At(id, Action::Restart) => drop(self.timers.remove(&id)),
