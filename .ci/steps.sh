@@ -113,6 +113,7 @@ readme.test() { cargo test --locked --no-fail-fast; }
 readme.shared-builds() {
     # This suite has no tests of its own, so `cargo test` needs only the build of `cargo grade`.
     if grep '^ *Compiling raft-suite ' "$logs/setup.tests.log"; then fail 'cargo test builds a suite again'; fi
+    if cargo tree --prefix none | grep -E '^(story|[a-z]+-game) '; then fail 'students wait for these games'; fi
     {
         (cd project2-raftkv && cargo tinykv --version)
         cargo playground --help

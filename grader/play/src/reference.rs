@@ -51,6 +51,9 @@ pub struct Puzzle {
     pub harm: String,
     breaks: String,
     explanation: String,
+    /// The title and the text of each hint. They come from the book.
+    #[serde(default)]
+    hints: Vec<(String, String)>,
 }
 
 /// A clone of the course.
@@ -78,7 +81,11 @@ impl Reference {
             "{} does not have the finished code with its puzzles\nName a current clone of the course with `--reference DIR`, or play in the book of a release.",
             workspace.root.display()
         );
-        let file: File = toml::from_str(&workspace.read(&path)?).context(path)?;
+        let mut file: File = toml::from_str(&workspace.read(&path)?).context(path)?;
+        let page = workspace.read("docs/src/break-it.md")?.replace("\r\n", "\n");
+        for puzzle in &mut file.puzzle {
+            puzzle.hints = hints(&page, &puzzle.name);
+        }
         Ok(Reference { workspace, puzzles: file.puzzle })
     }
 
@@ -138,6 +145,16 @@ impl Reference {
         let changed: Vec<&str> = changed.iter().map(String::as_str).chain([LIVE]).collect();
         workspace.linked_copy("puzzles", files, &changed)
     }
+}
+
+/// Returns the folded boxes of a puzzle's section, as plain text.
+fn hints(page: &str, name: &str) -> Vec<(String, String)> {
+    let section = page.split("\n##").find(|text| text.contains(&format!("--puzzle {name}\n")));
+    let hint = |text: &str| {
+        let (title, text) = text.split_once("</details>")?.0.split_once("</summary>")?;
+        Some((title.into(), text.trim().replace('`', "")))
+    };
+    section.unwrap_or_default().split("<summary>").skip(1).filter_map(hint).collect()
 }
 
 impl Judge {

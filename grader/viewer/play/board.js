@@ -12,6 +12,18 @@ function moveButton({ text, label }) {
 }
 
 /**
+ * Returns the manual's words for a move.
+ * @param {string} move
+ * @param {Board["help"]} help
+ */
+function meaningOf(move, help) {
+  const words = move.split(" ");
+  const forms = help.map(([form, meaning]) => ({ form: form.split(" "), meaning }));
+  const fitting = forms.filter(({ form }) => (form[0] === "NAME" ? form[1] === words[1] : form[0] === words[0]));
+  return (fitting.find(({ form }) => form.length === words.length) ?? fitting.find(({ form }) => form.length > words.length))?.meaning ?? "";
+}
+
+/**
  * Says what the last move did, and which promise it has broken.
  * @param {Played} played
  */
@@ -44,8 +56,9 @@ export class BoardView {
   /** @param {(move: string) => void} [onMove] */
   constructor(onMove) {
     this.root.onclick = ({ target }) => {
-      const button = target instanceof Element ? target.closest("button") : null;
-      if (!button?.matches(".thing")) this.close();
+      if (!(target instanceof Element)) return;
+      const button = target.closest("button");
+      if (!target.closest(".thing, .menu details")) this.close();
       if (button?.value) onMove?.(button.value);
     };
     this.root.onkeydown = (event) => this.onKey(event);
@@ -91,7 +104,7 @@ export class BoardView {
       const ring = make("div", { className: "ring" });
       if (this.canMove && general.children.length === 0) general.append(span("legend", "Select a node or a link."));
       main.append(ring, general);
-      side.append(...drawLogs(picture.nodes, side.clientWidth), drawRequests(picture.requests, thing));
+      side.append(...drawLogs(picture.nodes, side.clientWidth, picture.requests.length > 0), drawRequests(picture.requests, thing));
       drawRing(ring, picture, thing, isNext && earlier?.game === "raft" ? earlier : null);
     } else {
       const turn = general.appendChild(make("button", { className: "turn" }, this.showsFamilies ? "show the timeline" : "show the column families"));
@@ -112,7 +125,6 @@ export class BoardView {
   }
 
   /**
-   * Opens a menu below a thing, or above it.
    * @param {HTMLButtonElement} anchor
    * @param {Choice[]} choices
    */
@@ -122,15 +134,28 @@ export class BoardView {
       const buttons = make("div", { className: "buttons" }, ...moves.map(moveButton));
       return make("div", {}, make("p", {}, text, code ? make("code", {}, code) : ""), buttons);
     });
-    const menu = this.root.appendChild(make("div", { className: "menu", role: "group", ariaLabel: "moves", tabIndex: -1 }, ...lines));
+    const meanings = new Map(choices[0].moves.map(({ text, label }) => [meaningOf(text, this.board?.help ?? []), label]));
+    const words = [...meanings].map(([meaning, label]) => make("p", {}, make("b", {}, `${label}: `), meaning));
+    const help = make("details", { hidden: words.length === 0 }, make("summary", {}, "What do these do?"), ...words);
+    const menu = this.root.appendChild(make("div", { className: "menu", role: "group", ariaLabel: "moves", tabIndex: -1 }, ...lines, help));
+    help.ontoggle = () => this.place(menu, anchor);
+    this.place(menu, anchor);
+    [this.menu, this.selected, anchor.ariaExpanded] = [menu, anchor.dataset.key ?? "", "true"];
+    (menu.querySelector("button") ?? menu).focus({ preventScroll: true });
+  }
+
+  /**
+   * Puts a menu below its thing, or above it.
+   * @param {HTMLElement} menu
+   * @param {HTMLElement} anchor
+   */
+  place(menu, anchor) {
     const [all, own] = [this.root.getBoundingClientRect(), anchor.getBoundingClientRect()];
     const [x, y] = [own.left + own.width / 2 - all.left, own.top + own.height / 2 - all.top];
     const gap = anchor.matches(".link") ? 14 : own.height / 2 + 4;
     const top = y + gap + menu.offsetHeight <= all.height ? y + gap : Math.max(0, y - gap - menu.offsetHeight);
     const left = Math.max(0, Math.min(x - menu.offsetWidth / 2, all.width - menu.offsetWidth));
     Object.assign(menu.style, { left: `${left}px`, top: `${top}px` });
-    [this.menu, this.selected, anchor.ariaExpanded] = [menu, anchor.dataset.key ?? "", "true"];
-    (menu.querySelector("button") ?? menu).focus({ preventScroll: true });
   }
 
   close() {

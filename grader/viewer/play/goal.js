@@ -2,7 +2,7 @@
 
 import { BoardView, drawCaption } from "./board.js";
 import { make, scroller, span } from "./dom.js";
-import { moveOf, splitTurns } from "./turns.js";
+import { splitTurns } from "./turns.js";
 /** @import { Engine, Puzzle, Verdict } from "./types.js" */
 
 /**
@@ -29,13 +29,20 @@ export function titleOf(name) {
   return name.replaceAll("-", " ").replace(/^./, (letter) => letter.toUpperCase());
 }
 
+const ABOUT = {
+  raft: "You play the timers, the network and the clients. The nodes store one value, and sell seats that must have one buyer each. Select a leader to write, read or buy.",
+  transactions: "You play the clients. A client reads a snapshot, and notes its writes. To commit, it first locks each key (prewrite), and then turns the locks into versions.",
+};
+
 export class Goal {
   root = make("div", { className: "goal" });
+  /** Returns the player to the puzzle's opening. */
+  restart = () => {};
 
   /**
    * @param {Puzzle} puzzle
    * @param {Engine} engine
-   * @param {{ hints?: string, next?: string }} links
+   * @param {{ chapter?: string, next?: string }} links
    */
   constructor(puzzle, engine, links) {
     this.puzzle = puzzle;
@@ -49,19 +56,50 @@ export class Goal {
    * @param {boolean} hasBroken True if the script has broken any rule.
    */
   draw(verdict, script, hasBroken) {
-    const [{ name, rule, goal, harm }, { hints, next }, stars] = [this.puzzle, this.links, verdict?.stars ?? 0];
+    const [{ name, rule, goal, harm }, { next }, stars] = [this.puzzle, this.links, verdict?.stars ?? 0];
     bestStars(name, stars);
     const tools = make("div", { className: "buttons" });
     if (verdict?.fork) tools.appendChild(make("button", { className: "compare" }, "compare with the rule")).onclick = () => this.compare(verdict, script);
-    if (next && stars > 0) tools.append(make("a", { href: next, className: "next" }, "next puzzle"));
-    if (hints) tools.append(make("a", { href: hints, target: "_top" }, "hints"));
+    if (next && stars > 0) tools.append(make("a", { href: next, className: stars === 2 ? "next first" : "next" }, "next puzzle"));
+    tools.appendChild(make("button", { className: "hints" }, "hints")).onclick = () => this.showHints();
+    const title = make("b", {}, `${titleOf(name)}. `);
     const text = [
-      [make("b", {}, `${titleOf(name)}. `), goal, hasBroken ? " Something else broke first." : span("rule", ` Missing rule: ${rule}`)],
-      [make("b", { className: "won" }, "Solved. "), `Second star: ${harm}`],
-      [make("b", { className: "won" }, "Solved, "), "and a client was wronged."],
+      [title, goal, hasBroken ? " So far, you have broken another rule." : span("rule", ` This rule is removed: ${rule}`)],
+      [make("b", { className: "won" }, "Solved: "), title, `Second star: ${harm}`],
+      [make("b", { className: "won" }, "Solved: "), title, "A client was wronged."],
     ][stars];
     this.root.classList.toggle("solved", stars > 0);
     this.root.replaceChildren(make("p", { role: "status" }, drawStars(stars), " ", ...text), tools);
+  }
+
+  /**
+   * @param {string} className
+   * @param {string} ariaLabel
+   * @param {(Node | string)[]} children
+   */
+  openDialog(className, ariaLabel, ...children) {
+    const dialog = make("dialog", { className, ariaLabel }, ...children);
+    dialog.lastElementChild?.appendChild(make("button", { className: "close" }, "close")).addEventListener("click", () => dialog.close());
+    dialog.onclose = () => dialog.remove();
+    this.root.after(dialog);
+    dialog.showModal();
+    return dialog;
+  }
+
+  showHints() {
+    const { name, opening, rule, goal, harm, hints } = this.puzzle;
+    const line = (/** @type {string} */ title, /** @type {string} */ text) => make("p", {}, make("b", {}, title), text);
+    const again = make("button", { className: "again" }, "start again");
+    const chapter = this.links.chapter ? make("a", { href: this.links.chapter, target: parent === window ? "_self" : "_blank" }, "the puzzle in the book") : "";
+    const dialog = this.openDialog("advice", "the goals and the hints",
+      make("h2", {}, titleOf(name)), make("p", {}, opening ? ABOUT.transactions : ABOUT.raft),
+      line("The code lacks this rule: ", rule), line("First star: ", goal), line("Second star: ", harm),
+      ...hints.map(([title, text]) => make("details", {}, make("summary", {}, title), text)),
+      make("div", { className: "buttons" }, chapter, again));
+    again.onclick = () => {
+      dialog.close();
+      this.restart();
+    };
   }
 
   /**
@@ -77,26 +115,24 @@ export class Goal {
       const [caption, view] = [scroller("status", title), new BoardView()];
       return { caption, view, root: make("section", {}, make("h2", {}, title), caption, view.root) };
     });
-    const [back, step, close] = ["back", "step", "close"].map((label) => make("button", { className: label }, label));
+    const [back, step] = ["back", "step"].map((label) => make("button", { className: label }, label));
     const place = make("code", { role: "status" });
     const lesson = scroller("lesson", "the lesson", make("b", {}, `${this.puzzle.rule} `), text.replace(/^Solved. /, ""));
-    const dialog = make("dialog", { className: "comparison", ariaLabel: "the run without and with the rule" },
-      lesson, make("div", { className: "sides" }, ...sides.map(({ root }) => root)), make("div", { className: "buttons tools" }, back, step, place, close));
+    const dialog = this.openDialog("comparison", "the run without and with the rule",
+      lesson, make("div", { className: "sides" }, ...sides.map(({ root }) => root)), make("div", { className: "buttons tools" }, back, step, place));
     let at = first;
     const show = async (/** @type {number} */ offset) => {
-      const wanted = (at = Math.max(first, Math.min(at + offset, turns.length - 1)));
+      const wanted = (at = Math.max(0, Math.min(at + offset, turns.length - 1)));
       dialog.ariaBusy = "true";
       const runs = [await this.engine(prefix(at)), await this.engine(prefix(wanted), true)];
       if (wanted !== at) return;
-      place.textContent = `${at} of ${turns.length - 1}: ${moveOf(turns[at])}${at === first ? " (the first difference)" : ""}`;
-      [back.ariaDisabled, step.ariaDisabled] = [String(at === first), String(at === turns.length - 1)];
+      place.textContent = `move ${at} of ${turns.length - 1}${at === first ? ", the first difference" : ""}`;
+      [back.ariaDisabled, step.ariaDisabled] = [String(at === 0), String(at === turns.length - 1)];
       runs.forEach((run, side) => sides[side].caption.replaceChildren(...drawCaption({ ...run, stop: run.stop && { ...run.stop, facts: [] } })));
       runs.forEach((run, side) => sides[side].view.draw(run.board, offset > 0));
       dialog.ariaBusy = "false";
     };
-    [back.onclick, step.onclick, close.onclick, dialog.onclose] = [() => show(-1), () => show(1), () => dialog.close(), () => dialog.remove()];
-    this.root.after(dialog);
-    dialog.showModal();
+    [back.onclick, step.onclick] = [() => show(-1), () => show(1)];
     step.focus();
     show(0);
   }

@@ -60,11 +60,11 @@ function openAddress() {
   const script = address.get("script") ?? example?.[1] ?? puzzle?.opening ?? (address.has("tour") ? data.tour : "");
   /** @type {Engine} */
   const engine = (script, withRule = false) => ask({ request: { script }, puzzle, with_rule: withRule });
-  const goal = puzzle && new Goal(puzzle, engine, { hints: `break-it.html#${puzzle.name}`, next: nextPuzzle(data.puzzles.indexOf(puzzle)) });
+  const goal = puzzle && new Goal(puzzle, engine, { chapter: `break-it.html#${puzzle.name}`, next: nextPuzzle(data.puzzles.indexOf(puzzle)) });
   const player = new Player(engine, script, goal);
   player.name = puzzle?.name ?? example?.[0] ?? player.name;
   if (address.has("rewind") || address.has("tour")) player.at = 0;
-  if (address.has("tour")) player.tourEnd = make("a", { href: hashOf({ puzzle: data.puzzles[0].name }), className: "next" }, "Try the first puzzle");
+  if (address.has("tour")) player.tourEnd = make("a", { href: hashOf({ puzzle: data.puzzles[0].name }), className: "next first" }, "Try the first puzzle");
 
   const understood = new Set(["script", "rewind", "tour", puzzle && "puzzle", example && "example"]);
   const strange = [...address].filter(([key]) => !understood.has(key)).map((pair) => pair.join("=").slice(0, 80));
@@ -77,6 +77,7 @@ function openAddress() {
     const field = make("input", { value: link.href, readOnly: true, ariaLabel: "link" });
     const note = link.protocol === "file:" ? " On another computer, replace the part before live.html." : "";
     player.pause();
+    player.status.classList.remove("stopped");
     player.status.replaceChildren(make("p", {}, make("b", {}, "Copy this link. It contains the moves."), note), field);
     field.select();
   };

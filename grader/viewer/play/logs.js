@@ -16,8 +16,9 @@ const OUTCOMES = new Map([
  * Shows as many of the last entries as fit.
  * @param {RaftNode[]} nodes
  * @param {number} width
+ * @param {boolean} hasRequests
  */
-export function drawLogs(nodes, width) {
+export function drawLogs(nodes, width, hasRequests) {
   const cells = nodes.flatMap(({ log }) => log);
   const last = Math.max(0, ...cells.map(({ index }) => index));
   const narrowest = cells.some(({ value }) => value.length > 2) ? 46 : 26;
@@ -30,9 +31,10 @@ export function drawLogs(nodes, width) {
   });
   const legend = [
     cells.length > 0 && "Corner: term.",
-    cells.some(({ term, value }) => term > 0 && value === "") && "Dash: a new leader's empty entry.",
-    cells.some(({ committed }) => committed) && "Frame: this node knows it is committed.",
+    cells.some(({ term, value }) => term > 0 && value === "") && "Dash: empty entry.",
+    cells.some(({ committed }) => committed) && "Frame: known to be committed.",
     cells.some(({ durable }) => !durable) && "Stripes: not on disk yet.",
+    hasRequests && "Bar: call to answer.",
   ];
   return [make("table", { className: "logs" }, head, ...rows), make("p", { className: "legend" }, legend.filter(Boolean).join(" "))];
 }

@@ -11,8 +11,8 @@ const FIRST_MOVE = {
   transactions: "Select a client to let it read or write. Its locks and versions appear on the timeline.",
 };
 
-/** While a game plays, the milliseconds for a move, for a sentence of a script, and for a word of a comment. */
-const PACE = { move: 750, sentence: 2200, word: 260 };
+/** While a game plays, the milliseconds for a move of each kind of game, for a word of a comment, and for a short comment. */
+const PACE = { tour: 750, byItself: 1100, script: 2400, word: 260, glance: 2400 };
 
 export class Player {
   status = scroller("status", "the result of the last move");
@@ -43,6 +43,8 @@ export class Player {
   name = "game";
   /** @type {HTMLElement | null} In the tour, the link at its end. A tour shows only its comments. */
   tourEnd = null;
+  /** The way back for a reader who has left the tour. */
+  detour = make("div", { className: "buttons detour" });
 
   /**
    * @param {Engine} engine
@@ -57,10 +59,21 @@ export class Player {
     const form = make("form", {}, this.typed);
     const help = make("details", {}, make("summary", {}, "all moves"), this.help);
     this.side = make("div", { className: "side", hidden: true }, this.script, form, make("div", { className: "buttons" }, reset, save), help);
-    this.root = make("div", { className: "player" }, goal?.root ?? "", this.status,
+    this.root = make("div", { className: "player" }, goal?.root ?? this.detour, this.status,
       make("div", { className: "table" }, this.view.root, this.side),
       make("div", { className: "buttons tools" }, play, undo, step, this.slider, fold));
     this.status.ariaLive = "polite";
+    if (goal) goal.restart = () => this.halt(() => this.load(goal.puzzle.opening));
+    this.detour.hidden = true;
+    this.detour.append("You have taken over.", make("button", { className: "tour" }, "back to the tour"));
+    this.detour.onclick = ({ target }) => {
+      if (!(target instanceof HTMLButtonElement)) return;
+      this.halt(() => {
+        const shared = this.original.findIndex((turn, at) => turn !== this.turns[at]);
+        this.turns = this.original;
+        return this.show(shared < 0 ? this.at : shared - 1).then(() => void this.play());
+      });
+    };
     form.onsubmit = (event) => {
       event.preventDefault();
       this.move(this.typed.value);
@@ -172,10 +185,11 @@ export class Player {
   async play() {
     const playing = (this.playing = { byItself: this.at === this.turns.length - 1 });
     const sleep = (/** @type {number} */ time) => new Promise((wake) => setTimeout(wake, time));
-    const reading = () => performance.now() + PACE.word * commentOf(this.turns[this.at]).split(" ").length;
+    const words = () => commentOf(this.turns[this.at]).match(/\S+/g)?.length ?? 0;
+    const reading = () => performance.now() + (words() > 0 ? Math.max(PACE.glance, PACE.word * words()) : 0);
     [this.tools.play.textContent, this.status.ariaLive] = ["‖ pause", this.isOnTour() ? "polite" : "off"];
     await this.turn;
-    for (let read = this.isOnTour() ? reading() : 0; this.playing === playing && this.root.isConnected; ) {
+    for (let read = this.isOnTour() ? performance.now() + PACE.glance : 0; this.playing === playing && this.root.isConnected; ) {
       // Time stands still while the reader chooses a move, or has not read the last comment.
       const isReading = commentOf(this.turns[this.at + 1] ?? "") !== "" && performance.now() < read;
       if (isReading || this.view.isInUse() || document.hidden) {
@@ -184,7 +198,7 @@ export class Player {
       }
       await this.later(async () => this.playing === playing && !(await this.advance(playing.byItself)) && this.pause());
       read = Math.max(read, reading());
-      await sleep(playing.byItself || this.isOnTour() ? PACE.move : PACE.sentence);
+      await sleep(this.isOnTour() ? PACE.tour : playing.byItself ? PACE.byItself : PACE.script);
     }
   }
 
@@ -210,11 +224,13 @@ export class Player {
     const { board, stop, verdict, broken } = (this.played = played);
     const [coming, { play, step }] = [this.turns[this.at + 1], this.tools];
     this.goal?.draw(verdict, this.text(), broken.length > 0);
+    this.detour.hidden = this.tourEnd === null || this.isOnTour();
+    if (this.tourEnd && !this.detour.hidden) this.detour.append(this.tourEnd);
     const comment = (/** @type {string} */ text) => (text ? make("p", { className: "comment" }, text) : "");
     if (this.isOnTour()) {
       const text = this.turns.slice(0, this.at + 1).map(commentOf).findLast(Boolean) ?? "";
       const isLast = !this.turns.slice(this.at + 1).some(commentOf);
-      if (this.status.textContent !== text) this.status.replaceChildren(make("p", { className: "guide" }, text, isLast ? (this.tourEnd ?? "") : ""));
+      if (isLast || this.status.textContent !== text) this.status.replaceChildren(make("p", { className: "guide" }, text, isLast ? (this.tourEnd ?? "") : ""));
     } else {
       const caption = drawCaption(played);
       const start = coming ? "Press step or play to follow the script, or make a move of your own." : FIRST_MOVE[board.picture?.game ?? "raft"];

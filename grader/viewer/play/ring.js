@@ -39,7 +39,7 @@ export function drawRing(ring, picture, thing, earlier) {
   const size = Math.max(44, Math.min(76, height / (count > 3 ? 4.6 : 3.4), width / 5.5));
   const corners = picture.nodes.map((_, at) => ({ x: Math.sin((2 * Math.PI * at) / count), y: -Math.cos((2 * Math.PI * at) / count) }));
   const [right, bottom] = [Math.max(...corners.map(({ x }) => x)), Math.max(...corners.map(({ y }) => y))];
-  const reach = Math.min(width / 2 - size / 2 - 16, height * (count > 3 ? 1.2 : 0.8));
+  const reach = Math.min(width / 2 - size / 2 - 16, Math.max(130, height * (count > 3 ? 1.2 : 0.8)));
   const places = corners.map(({ x, y }) => ({ x: width / 2 + (x / right) * reach, y: size / 2 + 4 + ((y + 1) / (bottom + 1)) * (height - size - 22) }));
   const place = (/** @type {number} */ id) => places[id - 1] ?? { x: width / 2, y: height / 2 };
   const angle = (/** @type {number} */ a, /** @type {number} */ b) => Math.atan2(place(b).y - place(a).y, place(b).x - place(a).x);

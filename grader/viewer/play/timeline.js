@@ -75,9 +75,9 @@ export function drawFamilies(panels) {
  * @param {Thing} thing
  */
 export function drawClients(clients, thing) {
-  const rows = clients.map(({ name, state, start, commit, deeds, wronged, moves }) => {
+  const rows = clients.map(({ name, state, start, commit, deeds, refusal, wronged, moves }) => {
     const story = [start > 0 && `began at ${start}`, ...deeds].filter(Boolean).join(" · ");
-    const outcome = { committed: `✓ committed${commit > 0 ? ` at ${commit}` : ""}`, "rolled back": "✗ rolled back", dead: "✕ dead" }[state] ?? state;
+    const outcome = { committed: `✓ committed${commit > 0 ? ` at ${commit}` : ""}`, "rolled back": "✗ rolled back", dead: "✕ dead" }[state] ?? (refusal ? `✗ ${refusal}` : state);
     const text = `${name}: ${state}${wronged ? ", and wronged" : ""}`;
     const parts = [make("b", {}, `${wronged ? "⚠ " : ""}${name}`), span("deeds", story), span("outcome", outcome)];
     return thing(`client ${name}`, `client actor ${state} ${wronged ? "wronged" : ""}`, [{ text, code: story, moves }], ...parts);

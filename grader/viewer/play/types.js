@@ -12,7 +12,7 @@
  *
  * @typedef {{ at: number, kind: string, word: string, owner: string | null }} Version
  * @typedef {{ name: string, records: Version[], lock: (Version & { primary: string, expired: boolean }) | null }} Key
- * @typedef {{ name: string, state: string, start: number, commit: number, deeds: string[], wronged: boolean, moves: Offer[] }} Client
+ * @typedef {{ name: string, state: string, start: number, commit: number, deeds: string[], refusal: string | null, wronged: boolean, moves: Offer[] }} Client
  * @typedef {{ game: "transactions", caption: string[], moves: Offer[], keys: Key[], moreKeys: number, clients: Client[], next?: undefined }} TxnPicture
  *
  * @typedef {{ title: string, rows: { text: string }[] }} Panel
@@ -21,7 +21,7 @@
  * @typedef {{ cause: string, line: number, what: string, facts: string[] }} Stop
  * @typedef {{ won: boolean, stars: number, text: string, fork: { line: number } | null }} Verdict
  * @typedef {{ steps: Step[], board: Board, stop: Stop | null, broken: Stop[], harm: Stop | null, printed?: string[], verdict: Verdict | null }} Played
- * @typedef {{ name: string, opening: string, rule: string, goal: string, harm: string }} Puzzle
+ * @typedef {{ name: string, opening: string, rule: string, goal: string, harm: string, hints: [string, string][] }} Puzzle
  * @typedef {(script: string, withRule?: boolean) => Promise<Played>} Engine
  *
  * A line of a menu: a text, its notation, and the moves that concern it.

@@ -45,6 +45,8 @@ struct Percolator<'w, 'a> {
     game: Transactions<'w, 'a>,
     /// The client of each transaction, by start timestamp.
     owners: BTreeMap<Ts, String>,
+    /// The first word of each client's last answer, if the store has refused that request.
+    refusals: BTreeMap<String, String>,
     ledger: Ledger,
 }
 
@@ -55,7 +57,12 @@ pub fn play(launch: &dyn Launch<Txn>, request: &Request, watch: &mut dyn Watch) 
     let played = story::replay(request, watch, || {
         let mut game = Transactions::new(&mut run)?;
         game.shared.model.objections = Some(RefCell::default());
-        Ok(Percolator { game, owners: BTreeMap::new(), ledger: Ledger::default() })
+        Ok(Percolator {
+            game,
+            owners: BTreeMap::new(),
+            refusals: BTreeMap::new(),
+            ledger: Ledger::default(),
+        })
     });
     played.with_trace(run.findings().trace.clone())
 }
@@ -126,7 +133,9 @@ impl Percolator<'_, '_> {
         if turn.failure.is_some() {
             return Ok(turn);
         }
-        if answer.contains(": ") {
+        self.refusals.remove(&after.name);
+        if let Some((word, _)) = answer.split_once(": ") {
+            self.refusals.insert(after.name.clone(), word.into());
             turn.notation.clone_from(answer);
         }
         let (words, now, owners, later) = (&words[1..], shared.now, &self.owners, Keys::of(rows));

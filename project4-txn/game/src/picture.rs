@@ -54,7 +54,7 @@ pub(crate) fn board(scene: &Percolator<'_, '_>) -> Board {
         for read in reads {
             let pairs = txn_suite::harness::play::model::show(&read.seen);
             let found = if read.seen.is_empty() && !read.is_prefix {
-                format!("no {}", read.key)
+                format!("{}: nothing", read.key)
             } else {
                 pairs
             };
@@ -80,6 +80,7 @@ pub(crate) fn board(scene: &Percolator<'_, '_>) -> Board {
             "start": client.start_ts,
             "commit": client.commit_ts,
             "deeds": deeds,
+            "refusal": scene.refusals.get(name),
             "wronged": scene.ledger.wronged.contains(name),
             "moves": moves,
         }));

@@ -164,7 +164,7 @@ impl Move<'_> {
 
     /// Names a rule that should have stopped this move's prewrites, if there is one.
     fn despite(&self) -> Option<String> {
-        let start = self.after.start_ts;
+        let (client, start) = (&self.after.name, self.after.start_ts);
         self.locked().into_iter().find_map(|name| {
             let key = self.keys.get(name);
             let fact = match (key.holder(), key.commit_after(start), key.record_of(start)) {
@@ -174,7 +174,7 @@ impl Move<'_> {
                 (None, _, Some(own)) if own.kind == Kind::Rollback => "it was rolled back".into(),
                 (None, Some(other), None) => {
                     format!(
-                        "{} committed {name} at {}, after its start at {start}",
+                        "{} committed {name} at {}, after {client} began at {start}",
                         self.owner(other.start),
                         other.at
                     )

@@ -56,7 +56,9 @@ impl Keys {
                 Row::Value(..) | Row::Strange(..) => {}
             }
         }
-        keys.values_mut().for_each(|key| key.records.sort_by_key(|record| record.at));
+        for key in keys.values_mut() {
+            key.records.sort_by_key(|record| record.at);
+        }
         Keys(keys)
     }
 

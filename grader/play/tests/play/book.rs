@@ -79,6 +79,9 @@ fn the_tour_starts_by_itself_and_ends_at_the_first_puzzle() {
     page.0.until("document.querySelector('.node.leader:not(.top)') !== null");
     page.click(".play");
     assert!(page.script().contains("crash n1\n"));
+    page.is_in_view();
+    page.click(".detour button");
+    page.0.until("document.querySelector('.guide')?.textContent.startsWith('Ann writes') === true");
 
     page.set_media("prefers-reduced-motion", "reduce");
     for screen in SCREENS {
@@ -165,6 +168,7 @@ fn axe_finds_nothing_serious() {
             (link_to(CROWD, ""), ".node"),
             (won("figure-8"), ".script"),
             (won("figure-8"), ".compare"),
+            (won("figure-8"), ".hints"),
             (won("expired-lock"), ".actor"),
             ("live.html#example=dies-after-commit".into(), ".turn"),
         ] {
@@ -189,6 +193,9 @@ fn a_reader_branches_off_an_example_and_shares_a_solved_puzzle() {
     page.make("deliver n1 n3 vote");
     page.make("deliver n3 n1 vote");
     page.says("n1 becomes the leader of term 1");
+    page.click(".node");
+    page.click(".menu summary");
+    assert!(page.text(".menu details").contains("write: a client asks a leader"));
     page.make("propose n1");
     // The middle of the slider is after the second move.
     page.click("[type=range]");
@@ -210,7 +217,13 @@ fn a_reader_branches_off_an_example_and_shares_a_solved_puzzle() {
     page.click(".close");
     page.click(".goal .next");
     page.0.until("document.querySelector('.goal').textContent.includes('Late yes')");
-    page.click(".goal [target]");
+    page.make("timeout n1");
+    page.click(".hints");
+    assert!(page.text(".advice details").contains("An answer can stay in flight"));
+    page.click(".again");
+    assert_eq!(page.script(), "");
+    page.click(".hints");
+    page.click(".advice a");
     page.0.until("document.querySelector(':target')?.id === 'late-yes'");
 
     // A game that plays by itself stops at the limit of a script.

@@ -9,6 +9,7 @@ use proto::eraftpb::{Entry, Message, MessageType as T};
 use raft_suite::harness::notation;
 use raft_suite::harness::play::group::Group;
 use raft_suite::harness::protocol::{Role, Status};
+use raft_suite::harness::world::disk::Image;
 
 /// The importance of a sentence. A move with many messages tells only the highest ones.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -97,7 +98,7 @@ pub(crate) fn commits(group: &Group<'_>, id: u64, before: &Status) -> Option<Sai
     let (term, holders) = copies(group, id, index);
     let (does, size) = (format!("commits entry {index}"), group.nodes.len());
     Some(if holders <= size / 2 {
-        (Rank::Strange, format!("{does}, although only {holders} of the {size} disks have it"))
+        (Rank::Strange, format!("{does}, although it is on only {holders} of the {size} disks"))
     } else if term < after.term {
         (Rank::Strange, format!("{does}, although it is from the earlier term {term}"))
     } else {
@@ -107,8 +108,14 @@ pub(crate) fn commits(group: &Group<'_>, id: u64, before: &Status) -> Option<Sai
 
 /// Returns the term of a node's entry, and the number of disks that have this entry.
 fn copies(group: &Group<'_>, id: u64, index: u64) -> (u64, usize) {
-    let term = group.nodes[&id].disk.written().term(index).unwrap_or(0);
-    (term, group.nodes.values().filter(|node| node.disk.durable().holds(index, term)).count())
+    let log = group.nodes[&id].disk.written();
+    let term = log.term(index).unwrap_or(0);
+    // After a broken rule, two entries can have the same index and term.
+    let is_same = |disk: &&Image| {
+        disk.entry(index).zip(log.entry(index)).is_none_or(|(one, other)| one == other)
+    };
+    let disks = group.nodes.values().map(|node| node.disk.durable());
+    (term, disks.filter(|disk| disk.holds(index, term)).filter(is_same).count())
 }
 
 impl Arrival<'_> {

@@ -350,10 +350,25 @@ impl Clients {
         }
         let mut ids = violation.ops;
         ids.sort_by_key(|id| self.attempts[*id].span.1);
-        ids.iter().for_each(|id| self.attempts[*id].is_wronged = true);
+        for id in &ids {
+            self.attempts[*id].is_wronged = true;
+        }
         let results = story::list(ids.iter().map(|id| self.attempts[*id].result()));
-        let mut stop =
-            Stop::new(Cause::Broke, format!("no single copy could give these answers: {results}"));
+        let is_sale = |one: &Attempt| {
+            matches!(one.wish, Wish::Buy(_)) && one.outcome == Outcome::Acknowledged
+        };
+        let wrong = match ids.iter().map(|id| &self.attempts[*id]).collect::<Vec<_>>()[..] {
+            [one, other] if is_sale(one) && is_sale(other) => "one seat is sold twice",
+            [write, read]
+                if write.outcome == Outcome::Acknowledged
+                    && read.wish == Wish::Get
+                    && write.span.1 < Some(read.span.0) =>
+            {
+                "a read misses a write that was finished before it"
+            }
+            _ => "these answers contradict each other",
+        };
+        let mut stop = Stop::new(Cause::Broke, format!("{wrong}: {results}"));
         stop.facts = ids.iter().map(|id| self.attempts[*id].line()).collect();
         Some(stop)
     }

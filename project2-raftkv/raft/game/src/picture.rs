@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use proto::eraftpb::{Message, MessageType as T};
 use raft_suite::harness::notation;
 use raft_suite::harness::play::moves::{Action, Fate, Kind, Move, Setting};
-use raft_suite::harness::protocol::Role;
+use raft_suite::harness::protocol::{Role, Status};
 use serde_json::{Value, json};
 use sim::play::{Board, Game, Row};
 use story::Offer;
@@ -122,8 +122,8 @@ fn message(m: &Message) -> Value {
             (format!("has {}", m.index), "✓", format!(": has entries up to {}", m.index))
         }
         T::MsgAppend => {
-            let word =
-                m.entries.first().map_or("news".into(), |entry| format!("entry {}", entry.index));
+            let empty = if m.commit > 0 { format!("commit {}", m.commit) } else { "append".into() };
+            let word = m.entries.first().map_or(empty, |entry| format!("entry {}", entry.index));
             (word, "+", format!(" with {}", arrivals::entries(&m.entries)))
         }
         T::MsgHeartbeat => ("heartbeat".into(), "♥", String::new()),
@@ -217,7 +217,7 @@ fn client_moves(raft: &Raft<'_>, attempt: &Attempt) -> Vec<Offer> {
     {
         return Vec::new();
     }
-    let retry = |(id, status): (&u64, &raft_suite::harness::protocol::Status)| {
+    let retry = |(id, status): (&u64, &Status)| {
         let role = if status.role == Role::Leader { ", a leader" } else { "" };
         Offer::new(format!("{name} retry at n{id}"), format!("retry at n{id}{role}"))
     };

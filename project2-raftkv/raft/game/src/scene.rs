@@ -3,13 +3,14 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use raft_suite::harness::messages::Packet;
 use raft_suite::harness::play::group::Group;
 use raft_suite::harness::play::moves::{self, Action, Move};
 use raft_suite::harness::protocol::Role;
 use sim::play::{Board, Cause, Game, Stop};
 use story::{Scene, Turn};
 
-use crate::clients::{Clients, Wish};
+use crate::clients::{Attempt, Clients, Wish};
 use crate::timers::Timers;
 use crate::witness::Witness;
 use crate::{actions, picture};
@@ -112,7 +113,7 @@ impl<'l> Raft<'l> {
         let refuse =
             |why: &str| Stop::wrong(format!("`{}` is not possible: {why}", words.join(" ")));
         let last = self.clients.last_of(name);
-        let is_waiting = last.is_some_and(|last| last.is_waiting());
+        let is_waiting = last.is_some_and(Attempt::is_waiting);
         let wish = match *request {
             _ if moves::node(name).is_some() => return Err(unknown()),
             ["put", value] => Wish::Put(value.into()),
@@ -201,7 +202,7 @@ impl<'l> Raft<'l> {
     fn observe(&mut self, next: &Move, turn: &mut Turn) {
         self.made.borrow_mut().push(next.to_string());
         let before = actions::Before::of(&self.group, next);
-        turn.notation = before.packet.as_ref().map(|packet| packet.show()).unwrap_or_default();
+        turn.notation = before.packet.as_ref().map(Packet::show).unwrap_or_default();
         let witness = Rc::clone(&self.witness);
         let observer = Rc::new(move |group: &Group<'_>, event, packet: &_| {
             witness.borrow_mut().see(group, event, packet);

@@ -24,7 +24,7 @@ pub(crate) struct Timers {
     rng: Rng,
     now: usize,
     /// The timer of each running node.
-    timers: BTreeMap<u64, Timer>,
+    running: BTreeMap<u64, Timer>,
     /// A leader that has sent a heartbeat since the last request of a client.
     idle_leader: Option<u64>,
     requests: usize,
@@ -35,7 +35,7 @@ impl Default for Timers {
         Timers {
             rng: Rng::fork(1, "timers"),
             now: 0,
-            timers: BTreeMap::new(),
+            running: BTreeMap::new(),
             idle_leader: None,
             requests: 0,
         }
@@ -48,24 +48,24 @@ impl Timers {
         match *next {
             Move::At(id, action @ (Action::Timeout | Action::Heartbeat)) => {
                 // If a person lets a timer run out early, no other one runs out with it.
-                let first = self.timers.values().map(|timer| timer.due).min().unwrap_or(self.now);
-                let is_due = self.timers.remove(&id).is_some_and(|timer| timer.due == first);
+                let first = self.running.values().map(|timer| timer.due).min().unwrap_or(self.now);
+                let is_due = self.running.remove(&id).is_some_and(|timer| timer.due == first);
                 self.now = if is_due { first } else { self.now.midpoint(first) };
                 self.idle_leader = (action == Action::Heartbeat).then_some(id);
             }
-            Move::At(id, Action::Restart) => drop(self.timers.remove(&id)),
+            Move::At(id, Action::Restart) => drop(self.running.remove(&id)),
             Move::Propose(..) | Move::At(_, Action::Read) => {
                 (self.idle_leader, self.requests) = (None, self.requests + 1);
             }
             _ => {}
         }
-        self.timers.retain(|id, timer| {
+        self.running.retain(|id, timer| {
             let leads = group.statuses.get(id).map(|status| status.role == Role::Leader);
             leads == Some(timer.is_for_heartbeat) && !contacts.contains(id)
         });
         for (id, status) in &group.statuses {
             let is_for_heartbeat = status.role == Role::Leader;
-            self.timers.entry(*id).or_insert_with(|| {
+            self.running.entry(*id).or_insert_with(|| {
                 let length =
                     if is_for_heartbeat { HEARTBEAT } else { ELECTION + self.rng.below(ELECTION) };
                 Timer { set: self.now, due: self.now + length, is_for_heartbeat }
@@ -75,7 +75,7 @@ impl Timers {
 
     /// Returns the part of a node's election timeout that is left, in percent.
     pub fn left(&self, id: u64) -> Option<usize> {
-        let timer = self.timers.get(&id).filter(|timer| !timer.is_for_heartbeat)?;
+        let timer = self.running.get(&id).filter(|timer| !timer.is_for_heartbeat)?;
         Some(100 * timer.due.saturating_sub(self.now) / (timer.due - timer.set))
     }
 
@@ -89,7 +89,7 @@ impl Timers {
             2 => Move::At(id, Action::Read),
             _ => Move::Propose(id, None),
         });
-        let (id, timer) = self.timers.iter().min_by_key(|(_, timer)| timer.due)?;
+        let (id, timer) = self.running.iter().min_by_key(|(_, timer)| timer.due)?;
         let action = if timer.is_for_heartbeat { Action::Heartbeat } else { Action::Timeout };
         request
             .into_iter()
