@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use sim::harness::output::{MARK_RUNS, NEXT_RUN};
 use sim::play::process::{ANSWER, MOVES, REQUEST};
 use sim::play::{Cause, Played, Request, Script, Stop};
+use story::Kind;
 
 use crate::reference::Judge;
 
@@ -97,7 +98,8 @@ impl Engine {
         Paint::detect(self.plain)
     }
 
-    /// Returns the last stage of Raft before the first unwritten hole, or else the first stage.
+    /// Returns the last stage of Raft before the first unwritten hole, or else the first stage. Then
+    /// come the later stages that add moves, if they are written.
     fn stage(&self) -> String {
         // The track leaves the holes of the course's Raft unwritten.
         let is_on_track = track::is_on(&self.workspace);
@@ -106,7 +108,14 @@ impl Engine {
             all.filter(|(_, spot)| !(is_on_track && spot.file.starts_with(track::CORE_SOURCES)));
         let open: Vec<&str> = own.filter_map(|(id, _)| id.split('.').next()).collect();
         let written = ["2AB", "2AC", "2CA"].into_iter().take_while(|id| !open.contains(id));
-        written.last().unwrap_or("2AA").to_lowercase()
+        let raft = written.last().unwrap_or("2AA");
+        let is_written = |id: &&str| {
+            !open.contains(id) && self.course.stages.iter().any(|stage| stage.id == *id)
+        };
+        // The track's Raft has no options.
+        let options = Some("2X").filter(is_written).filter(|_| !is_on_track);
+        let later = ["3A", "3B", "3C"].into_iter().take_while(is_written);
+        [raft].into_iter().chain(options).chain(later).collect::<Vec<_>>().join(" ").to_lowercase()
     }
 
     /// Plays a script. It is an error if the code does not compile.
@@ -114,16 +123,16 @@ impl Engine {
         if let Some(judge) = &self.judge {
             return judge.play(&request, false);
         }
-        let script = match Script::parse(&request.script) {
-            Ok(script) => script,
-            Err(stop) => return Ok(Answer { played: stop.into(), ..Answer::default() }),
-        };
+        if let Err(stop) = Script::parse(&request.script) {
+            return Ok(Answer { played: stop.into(), ..Answer::default() });
+        }
         request.stage = self.stage();
         let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
         fs::write(folder.path().join(REQUEST), serde_json::to_vec(&request)?)?;
         let limits =
             Limits { memory_mib: self.course.limits.memory_mib, cpu_seconds: DAY.as_secs() };
-        let mut command = limits.command(&limits::helper()?, &self.program(&script)?);
+        let mut command =
+            limits.command(&limits::helper()?, &self.program(Kind::of(&request.script))?);
         command.arg("--play").arg(folder.path());
         // A search prints in thousands of runs, and its output is left out.
         let is_one_run = request.walks == 0;
@@ -182,11 +191,11 @@ impl Engine {
         Ok(played)
     }
 
-    fn program(&mut self, script: &Script) -> Result<PathBuf> {
-        let (package, name, project) = if script.is_about_transactions() {
-            ("txn-game", "play-txn", 4)
-        } else {
-            ("raft-game", "play-raft", 2)
+    fn program(&mut self, kind: Kind) -> Result<PathBuf> {
+        let (package, name, project) = match kind {
+            Kind::Raft => ("raft-game", "play-raft", 2),
+            Kind::Members | Kind::Cluster => ("multiraft-game", "play-multiraft", 3),
+            Kind::Transactions => ("txn-game", "play-txn", 4),
         };
         if !self.programs.contains_key(package) {
             let folder = self.workspace.packages()?.remove(package);

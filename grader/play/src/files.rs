@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use grader::cli::say;
-use sim::play::{MAX_BYTES, Request, Script};
+use sim::play::{MAX_BYTES, Request};
+use story::Kind;
 
 use crate::engine::Engine;
 use crate::explain;
@@ -107,8 +108,11 @@ pub fn files_in(folder: &Path) -> Result<Vec<PathBuf>> {
 
 /// Searches for a failure after the moves of `opening`. Returns true if it finds none.
 pub fn explore(engine: &mut Engine, opening: &str, walks: u64, seed: u64) -> Result<bool> {
-    let is_raft = !Script::parse(opening).is_ok_and(|script| script.is_about_transactions());
-    ensure!(is_raft, "--explore is for Raft; `cargo grade 4c` tries random transactions");
+    let is_raft = Kind::of(opening) == Kind::Raft;
+    ensure!(
+        is_raft,
+        "--explore is for Raft with fixed members; `cargo grade` tries random changes, clusters and transactions"
+    );
     let mut request = Request::new(opening);
     let answer = engine.play(request.clone())?;
     if answer.played.stop.is_some() {

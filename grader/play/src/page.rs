@@ -7,7 +7,7 @@ macro_rules! part {
 }
 
 /// The path, type and content of each file. A module comes after those that it imports.
-pub const FILES: [(&str, &str, &str); 11] = [
+pub const FILES: [(&str, &str, &str); 12] = [
     part!("", "palette.css", "text/css"),
     part!("play/", "play.css", "text/css"),
     part!("play/", "board.css", "text/css"),
@@ -15,6 +15,7 @@ pub const FILES: [(&str, &str, &str); 11] = [
     part!("play/", "ring.js", "text/javascript"),
     part!("play/", "logs.js", "text/javascript"),
     part!("play/", "timeline.js", "text/javascript"),
+    part!("play/", "cluster.js", "text/javascript"),
     part!("play/", "board.js", "text/javascript"),
     part!("play/", "turns.js", "text/javascript"),
     part!("play/", "goal.js", "text/javascript"),

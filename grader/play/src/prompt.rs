@@ -14,7 +14,8 @@ use crate::engine::{Answer, Engine};
 use crate::explain;
 
 const WELCOME: &str = "Nothing happens here without a move. Try `timeout n1`, and then `run`.
-For transactions, begin with `clients t1 t2`. `help` lists all moves, and `quit` ends the game.
+For transactions, begin with `clients t1 t2`, and for a cluster with `stores 3`.
+`help` lists all moves, and `quit` ends the game.
 ";
 
 const COMMANDS: [(&str, &str); 6] = [

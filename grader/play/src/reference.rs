@@ -14,14 +14,19 @@ use grader::model::workspace::Workspace;
 use grader::model::{manifest, tree};
 use serde::{Deserialize, Serialize};
 use sim::play::Request;
+use story::Kind;
 
 use crate::engine::Answer;
 use crate::switches;
 
 const LIVE: &str = "grader/live";
 
-/// The name of the copy's program. It differs, so that a build of the clone cannot replace it.
-const PROGRAM: &str = "grade-puzzles";
+/// The crates that play on the reference: the package, its folder, and its program in the copy. That
+/// name differs from the clone's, so that a build of the clone cannot replace the program.
+const CRATES: [(&str, &str, &str); 2] = [
+    ("live", LIVE, "grade-puzzles"),
+    ("live-regions", "grader/live/regions", "grade-puzzles-regions"),
+];
 
 /// The target of the book's module.
 pub const WASM: &str = "wasm32-unknown-unknown";
@@ -36,6 +41,7 @@ strip = true
 debug-assertions = true
 overflow-checks = true
 package."*".debug-assertions = false
+package.redb.opt-level = 2
 "#;
 
 /// One table of `grader/live/puzzles.toml`.
@@ -68,6 +74,13 @@ pub struct Judge {
     program: PathBuf,
 }
 
+impl Puzzle {
+    /// Returns the place of its crate in [`CRATES`].
+    fn place(&self) -> usize {
+        matches!(Kind::of(&self.opening), Kind::Members | Kind::Cluster).into()
+    }
+}
+
 impl Reference {
     /// Opens the clone that contains this folder.
     pub fn find(folder: &Path) -> Result<Self> {
@@ -96,16 +109,17 @@ impl Reference {
             let names: Vec<&str> = self.puzzles.iter().map(|puzzle| &*puzzle.name).collect();
             bail!("there is no puzzle `{name}`; the puzzles are {}", names.join(", "));
         };
+        let (package, _, program) = CRATES[puzzle.place()];
         let wanted =
-            Wanted { judges: [("live".into(), PROGRAM.into())].into(), ..Wanted::default() };
+            Wanted { judges: [(package.into(), program.into())].into(), ..Wanted::default() };
         let copy = self.copy()?;
         let built = cargo_build::build(&copy, &wanted, false, progress)?;
         let errors = || format!("the puzzles do not compile:\n\n{}", built.errors_for(&copy.root));
-        Ok(Judge { puzzle, program: built.judge(PROGRAM).with_context(errors)?.into() })
+        Ok(Judge { puzzle, program: built.judge(program).with_context(errors)?.into() })
     }
 
-    /// Builds the WebAssembly module. Returns `None` if Rust lacks that target.
-    pub fn module(&self) -> Result<Option<Vec<u8>>> {
+    /// Builds the WebAssembly module of each crate. Returns `None` if Rust lacks that target.
+    pub fn modules(&self) -> Result<Option<[Vec<u8>; 2]>> {
         let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
         let mut ask = Command::new(rustc);
         ask.args(["--print", "target-libdir", "--target", WASM]).current_dir(&self.workspace.root);
@@ -114,16 +128,28 @@ impl Reference {
             return Ok(None);
         }
         let (copy, target) = (self.copy()?, self.workspace.scratch().join("wasm"));
-        let mut cargo = cargo_build::command(&copy.root);
-        // In a folder of its own, this long build does not block `cargo grade`.
-        BuildFolders { build: target.clone(), target: target.clone() }.set(&mut cargo);
-        cargo.args(["rustc", "--package=live", "--lib", "--crate-type=cdylib", "--profile=live"]);
-        // This also replaces the user's flags, which are meant for another target.
-        let home = env::home_dir().unwrap_or_default();
-        let flags = format!("--remap-path-prefix={}=~", home.display());
-        cargo.args(["--target", WASM]).env("CARGO_ENCODED_RUSTFLAGS", flags);
-        ensure!(cargo.status()?.success(), "the book's module does not compile; see above");
-        Ok(Some(fs::read(target.join(WASM).join("live/live.wasm"))?))
+        let build = |package: &str| {
+            let mut cargo = cargo_build::command(&copy.root);
+            // In a folder of its own, this long build does not block `cargo grade`.
+            BuildFolders { build: target.clone(), target: target.clone() }.set(&mut cargo);
+            cargo.args([
+                "rustc",
+                "--package",
+                package,
+                "--lib",
+                "--crate-type=cdylib",
+                "--profile=live",
+            ]);
+            // This also replaces the user's flags, which are meant for another target.
+            let home = env::home_dir().unwrap_or_default();
+            let flags = format!("--remap-path-prefix={}=~", home.display());
+            cargo.args(["--target", WASM]).env("CARGO_ENCODED_RUSTFLAGS", flags);
+            ensure!(cargo.status()?.success(), "the book's module does not compile; see above");
+            Ok(fs::read(
+                target.join(WASM).join(format!("live/{}.wasm", package.replace('-', "_"))),
+            )?)
+        };
+        Ok(Some([build(CRATES[0].0)?, build(CRATES[1].0)?]))
     }
 
     /// Writes the scratch copy with the switches.
@@ -131,18 +157,27 @@ impl Reference {
         let Reference { workspace, puzzles } = self;
         let mut files = tree::read_course(&workspace.root)?;
         let (zoo, _) = bugs::load(workspace)?;
-        let ids: Vec<String> = puzzles.iter().map(|puzzle| puzzle.bug.clone()).collect();
-        let (changed, select) = switches::add(&mut files, &bugs::select(&zoo, &ids)?)?;
-        let sources = tree::rust_files(&workspace.root, LIVE)?;
-        for path in sources.into_iter().chain([format!("{LIVE}/Cargo.toml")]) {
-            files
-                .insert(path.clone(), workspace.read(&path)?.replace("grade-live", PROGRAM).into());
+        for path in tree::rust_files(&workspace.root, LIVE)? {
+            files.insert(path.clone(), workspace.read(&path)?.into());
         }
-        files.insert(format!("{LIVE}/src/switch.rs"), select.into());
-        let is_absent = |member: &str| member != LIVE && tree::authors_only(member);
+        let mut changed = Vec::new();
+        for (place, (_, folder, _)) in CRATES.iter().enumerate() {
+            let own = puzzles.iter().filter(|puzzle| puzzle.place() == place);
+            let ids: Vec<String> = own.map(|puzzle| puzzle.bug.clone()).collect();
+            let (folders, select) = switches::add(&mut files, &bugs::select(&zoo, &ids)?)?;
+            changed.extend(folders);
+            files.insert(format!("{folder}/src/switch.rs"), select.into());
+            let manifest = format!("{folder}/Cargo.toml");
+            files.insert(
+                manifest.clone(),
+                workspace.read(&manifest)?.replace("grade-live", "grade-puzzles").into(),
+            );
+        }
+        let is_absent = |member: &str| !member.starts_with(LIVE) && tree::authors_only(member);
         let root = manifest::without_members(tree::text(&files, "Cargo.toml")?, is_absent)?;
         files.insert("Cargo.toml".into(), (root + PROFILE).into());
-        let changed: Vec<&str> = changed.iter().map(String::as_str).chain([LIVE]).collect();
+        let changed: Vec<&str> =
+            changed.iter().map(String::as_str).chain(CRATES.map(|(_, folder, _)| folder)).collect();
         workspace.linked_copy("puzzles", files, &changed)
     }
 }

@@ -1,5 +1,6 @@
 // The board: the picture of a game, and the menu of the thing that is selected.
 
+import { drawCluster } from "./cluster.js";
 import { make, span } from "./dom.js";
 import { drawLogs, drawRequests } from "./logs.js";
 import { drawRing } from "./ring.js";
@@ -19,7 +20,7 @@ function moveButton({ text, label }) {
 function meaningOf(move, help) {
   const words = move.split(" ");
   const forms = help.map(([form, meaning]) => ({ form: form.split(" "), meaning }));
-  const fitting = forms.filter(({ form }) => (form[0] === "NAME" ? form[1] === words[1] : form[0] === words[0]));
+  const fitting = forms.filter(({ form }) => form.slice(0, 2).every((word, at) => /[A-Z]/.test(word) || word === words[at]));
   return (fitting.find(({ form }) => form.length === words.length) ?? fitting.find(({ form }) => form.length > words.length))?.meaning ?? "";
 }
 
@@ -84,6 +85,7 @@ export class BoardView {
   draw(board, isNext) {
     const [earlier, focused] = [this.board?.picture, this.root.contains(document.activeElement) ? document.activeElement : null];
     const key = focused instanceof HTMLElement ? (focused.dataset.key ?? this.selected) : "";
+    const scrolled = this.root.querySelector(".store")?.scrollLeft ?? 0;
     [this.board, this.menu] = [board, null];
     this.drawnSize = `${this.root.clientWidth} ${this.root.clientHeight}`;
     const picture = board?.picture;
@@ -106,6 +108,10 @@ export class BoardView {
       main.append(ring, general);
       side.append(...drawLogs(picture.nodes, side.clientWidth, picture.requests.length > 0), drawRequests(picture.requests, thing));
       drawRing(ring, picture, thing, isNext && earlier?.game === "raft" ? earlier : null);
+    } else if (picture.game === "cluster") {
+      main.append(...drawCluster(picture, thing, main.clientWidth));
+      side.append(general);
+      main.querySelector(".store")?.scrollTo(scrolled, 0);
     } else {
       const turn = general.appendChild(make("button", { className: "turn" }, this.showsFamilies ? "show the timeline" : "show the column families"));
       turn.dataset.key = "turn";
@@ -130,9 +136,9 @@ export class BoardView {
    */
   open(anchor, choices) {
     this.close();
-    const lines = choices.map(({ text, code, moves }) => {
+    const lines = choices.map(({ text, code, picture, moves }) => {
       const buttons = make("div", { className: "buttons" }, ...moves.map(moveButton));
-      return make("div", {}, make("p", {}, text, code ? make("code", {}, code) : ""), buttons);
+      return make("div", {}, make("p", {}, text, code ? make("code", {}, code) : ""), picture?.() ?? "", buttons);
     });
     const meanings = new Map(choices[0].moves.map(({ text, label }) => [meaningOf(text, this.board?.help ?? []), label]));
     const words = [...meanings].map(([meaning, label]) => make("p", {}, make("b", {}, `${label}: `), meaning));

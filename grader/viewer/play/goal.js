@@ -31,6 +31,8 @@ export function titleOf(name) {
 
 const ABOUT = {
   raft: "You play the timers, the network and the clients. The nodes store one value, and sell seats that must have one buyer each. Select a leader to write, read or buy.",
+  members: "You play the timers, the network and the clients. Select a leader to add a node, or to sell a seat, which must have one buyer.",
+  cluster: "You play the operator and the client. Select a region to split it, a peer to move it or to let it lead, and a store to crash it. “Read all back” checks every key.",
   transactions: "You play the clients. A client reads a snapshot, and notes its writes. To commit, it first locks each key (prewrite), and then turns the locks into versions.",
 };
 
@@ -92,7 +94,7 @@ export class Goal {
     const again = make("button", { className: "again" }, "start again");
     const chapter = this.links.chapter ? make("a", { href: this.links.chapter, target: parent === window ? "_self" : "_blank" }, "the puzzle in the book") : "";
     const dialog = this.openDialog("advice", "the goals and the hints",
-      make("h2", {}, titleOf(name)), make("p", {}, opening ? ABOUT.transactions : ABOUT.raft),
+      make("h2", {}, titleOf(name)), make("p", {}, { clients: ABOUT.transactions, stores: ABOUT.cluster, stage: ABOUT.members }[opening.split(" ")[0]] ?? ABOUT.raft),
       line("The code lacks this rule: ", rule), line("First star: ", goal), line("Second star: ", harm),
       ...hints.map(([title, text]) => make("details", {}, make("summary", {}, title), text)),
       make("div", { className: "buttons" }, chapter, again));

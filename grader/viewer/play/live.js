@@ -11,21 +11,37 @@ import { Player } from "./player.js";
 /** @type {{ examples: Record<string, string>, tour: string, puzzles: Puzzle[], module: string }} */
 const data = JSON.parse(document.getElementById("data")?.textContent ?? "");
 
-/** @type {Promise<WebAssembly.Module> | undefined} */
-let compiled;
+/** The lines that need the module of project 3; see `story::Kind`. */
+const OF_PROJECT_3 = /^>*[ \t]*(stores[ \t]+\d|stage[ \t]+3a\b)/im;
 
-async function compile() {
-  const packed = new Blob([Uint8Array.from(atob(data.module), (letter) => letter.charCodeAt(0))]);
+/** @type {Promise<WebAssembly.Module>[]} The module of projects 2 and 4, and that of project 3. */
+const compiled = [];
+/** @type {(Promise<WebAssembly.Instance> | undefined)[]} An instance remembers its cluster. */
+const instances = [];
+
+/** @param {string} base64 */
+async function compile(base64) {
+  const packed = new Blob([Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0))]);
   return WebAssembly.compile(await new Response(packed.stream().pipeThrough(new DecompressionStream("gzip"))).arrayBuffer());
 }
 
+/** @returns {Promise<string>} */
+function loadProject3() {
+  const script = document.head.appendChild(make("script", { src: "regions.js" }));
+  return new Promise((resolve, reject) => {
+    script.onload = () => resolve(script.dataset.module ?? "");
+    script.onerror = () => reject(new Error("The file regions.js is missing beside this page. Copy the whole book."));
+  });
+}
+
 /**
- * Asks a new instance each time, so that a panic leaves nothing behind.
- * @param {object} question
+ * @param {{ request?: { script: string }, puzzle?: Puzzle, with_rule?: boolean }} question
  * @returns {Promise<Played>}
  */
 async function ask(question) {
-  const live = /** @type {Exports} */ ((await WebAssembly.instantiate(await (compiled ??= compile()))).exports);
+  const which = Number(OF_PROJECT_3.test(question.puzzle?.opening ?? question.request?.script ?? ""));
+  compiled[which] ??= which ? loadProject3().then(compile) : compile(data.module);
+  const live = /** @type {Exports} */ ((await (instances[which] ??= compiled[which].then((module) => WebAssembly.instantiate(module)))).exports);
   const buffer = (/** @type {number} */ len) => {
     // This call may replace the memory's buffer.
     const address = live.live_buffer(len);
@@ -37,6 +53,8 @@ async function ask(question) {
   try {
     live.live_answer();
   } catch (cause) {
+    // A panic may have left anything behind.
+    instances[which] = undefined;
     throw new Error(`The code ${answer() || `stopped: ${cause}`}\nUndo the last move to go on.`, { cause });
   }
   return JSON.parse(answer());
@@ -90,7 +108,7 @@ function openAddress() {
 function drawContents() {
   const puzzles = data.puzzles.map(({ name }) => make("a", { href: hashOf({ puzzle: name }) }, drawStars(bestStars(name)), ` ${titleOf(name)}`));
   const examples = Object.keys(data.examples).map((name) => make("a", { href: `${hashOf({ example: name })}&rewind` }, titleOf(name)));
-  const first = [make("a", { href: "#tour" }, "The tour"), make("a", { href: "#script=" }, "An empty board")];
+  const first = [make("a", { href: "#tour" }, "The tour"), make("a", { href: "#script=" }, "An empty board"), make("a", { href: "#script=stores+3" }, "A cluster")];
   document.querySelector("nav")?.replaceChildren(make("p", {}, make("b", {}, "Puzzles: "), ...puzzles), make("p", {}, make("b", {}, "Examples: "), ...first, ...examples));
 }
 

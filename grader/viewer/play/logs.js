@@ -14,26 +14,27 @@ const OUTCOMES = new Map([
 
 /**
  * Shows as many of the last entries as fit.
- * @param {RaftNode[]} nodes
+ * @param {Pick<RaftNode, "id" | "role" | "log">[]} nodes
  * @param {number} width
  * @param {boolean} hasRequests
  */
-export function drawLogs(nodes, width, hasRequests) {
+export function drawLogs(nodes, width, hasRequests, letter = "n") {
   const cells = nodes.flatMap(({ log }) => log);
   const last = Math.max(0, ...cells.map(({ index }) => index));
   const narrowest = cells.some(({ value }) => value.length > 2) ? 46 : 26;
-  const columns = Math.max(2, Math.min(Math.max(last, width < 300 ? 3 : 5), 16, Math.floor((width - 44) / narrowest)));
+  const columns = Math.max(2, Math.min(Math.max(last, width < 300 ? 3 : 5), letter === "n" ? 16 : 8, Math.floor((width - 44) / narrowest)));
   const indexes = Array.from({ length: columns }, (_, at) => Math.max(last - columns, 0) + at + 1);
   const head = make("tr", {}, make("th", { scope: "col" }, "Logs"), ...indexes.map((index) => make("th", { scope: "col" }, String(index))));
   const rows = nodes.map((node) => {
     const row = indexes.map((index) => drawCell(node.log.find((cell) => cell.index === index)));
-    return make("tr", { className: `log ${node.role}` }, make("th", { scope: "row" }, nodeName(node)), ...row);
+    return make("tr", { className: `log ${node.role}` }, make("th", { scope: "row" }, nodeName(node, letter)), ...row);
   });
   const legend = [
     cells.length > 0 && "Corner: term.",
     cells.some(({ term, value }) => term > 0 && value === "") && "Dash: empty entry.",
     cells.some(({ committed }) => committed) && "Frame: known to be committed.",
     cells.some(({ durable }) => !durable) && "Stripes: not on disk yet.",
+    nodes.some((node) => "members" in node && node.members) && "At a node: its members, with (learners).",
     hasRequests && "Bar: call to answer.",
   ];
   return [make("table", { className: "logs" }, head, ...rows), make("p", { className: "legend" }, legend.filter(Boolean).join(" "))];

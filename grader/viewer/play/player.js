@@ -8,6 +8,7 @@ import { commentOf, moveOf, splitTurns } from "./turns.js";
 
 const FIRST_MOVE = {
   raft: "Select a node, and let it time out. Then select its messages to deliver or lose them.",
+  cluster: "Press play to add load, and watch the regions split. Or select a region, a peer or a store.",
   transactions: "Select a client to let it read or write. Its locks and versions appear on the timeline.",
 };
 
@@ -238,7 +239,8 @@ export class Player {
     }
     this.status.classList.toggle("stopped", this.status.querySelector(".alarm") !== null);
     this.view.canMove = !stop;
-    this.view.extras = this.turns.join("") === "" && !this.goal ? [{ text: "clients t1 t2", label: "transactions instead" }] : [];
+    this.view.root.classList.toggle("opening", this.at === 0 && this.isOnTour());
+    this.view.extras = this.turns.join("") === "" && !this.goal ? [{ text: "clients t1 t2", label: "transactions" }, { text: "stores 3", label: "a cluster" }] : [];
     this.view.draw(board, isNext);
     this.help.replaceChildren(...board.help.flatMap(([form, meaning]) => [make("dt", {}, make("code", {}, form)), make("dd", {}, meaning)]));
     this.slider.max = String(this.turns.length - 1);

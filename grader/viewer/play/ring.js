@@ -21,9 +21,9 @@ function position({ x, y }) {
   return { left: `${x}px`, top: `${y}px` };
 }
 
-/** @param {RaftNode} node */
-export function nodeName({ id, role }) {
-  return `n${id} ${ROLE_SIGNS.get(role) ?? ""}`.trim();
+/** @param {Pick<RaftNode, "id" | "role">} node */
+export function nodeName({ id, role }, letter = "n") {
+  return `${letter}${id} ${ROLE_SIGNS.get(role) ?? ""}`.trim();
 }
 
 /**
@@ -47,11 +47,12 @@ export function drawRing(ring, picture, thing, earlier) {
   ring.classList.toggle("tight", size < 58);
 
   for (const node of picture.nodes) {
-    const { id, role, term, vote, held, timer, moves } = node;
+    const { id, role, members, term, vote, held, timer, moves } = node;
     const disk = held === null ? "" : `disk held${held > 0 ? ` (${held})` : ""}`;
-    const text = [`n${id}: ${role} in term ${term}`, vote > 0 && `has voted for n${vote}`, disk].filter(Boolean).join(", ");
+    const text = [`n${id}: ${role} in term ${term}`, vote > 0 && `has voted for n${vote}`, members && `its members: ${members}`, disk].filter(Boolean).join(", ");
     const face = span("face", make("b", {}, nodeName(node)), span("term", `term ${term}`));
-    const drawn = thing(`node ${id}`, `node ${role} ${id === 1 ? "top" : ""}`, [{ text, moves }], face, span("role", role, disk && make("b", {}, ` ‖ ${disk}`)));
+    const drawn = thing(`node ${id}`, `node ${role} ${id === 1 ? "top" : ""}`, [{ text, moves }], face, span("role", role, members ? ` · ${members}` : "", disk && make("b", {}, ` ‖ ${disk}`)));
+    drawn.classList.add(place(id).x < width / 4 ? "west" : place(id).x > (3 * width) / 4 ? "east" : "middle");
     drawn.style.setProperty("--left", `${timer ?? 0}%`);
     Object.assign(ring.appendChild(drawn).style, position(place(id)));
   }

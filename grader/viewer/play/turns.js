@@ -1,7 +1,7 @@
 // Splits a script into the steps that a reader walks through.
 
 /** Lines that only set up or check a game. Stepping does not stop at them. */
-const BOOKKEEPING = /^>*\s*(show|expect|stage|data|nodes|log|large|clients)(\s|#|$)/i;
+const BOOKKEEPING = /^>*\s*(show|expect|stage|data|nodes|log|large|clients|stores|prevote|checkquorum)(\s|#|$)/i;
 
 /**
  * Returns the opening of a script, and then one text for each move, with its comments and the

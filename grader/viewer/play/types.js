@@ -4,7 +4,7 @@
 /**
  * @typedef {{ text: string, label: string }} Offer
  * @typedef {{ index: number, term: number, value: string, committed: boolean, durable: boolean }} Cell
- * @typedef {{ id: number, role: string, term: number, vote: number, held: number | null, timer: number | null, log: Cell[], moves: Offer[] }} RaftNode
+ * @typedef {{ id: number, role: string, members: string | null, term: number, vote: number, held: number | null, timer: number | null, log: Cell[], moves: Offer[] }} RaftNode
  * @typedef {{ a: number, b: number, cut: boolean, moves: Offer[] }} Link
  * @typedef {{ from: number, to: number, kind: string, word: string, sign: string, text: string, notation: string }} Message
  * @typedef {{ client: string, request: string, node: number, answer: string, isValue: boolean, span: [number, number], wronged: boolean, moves: Offer[] }} Attempt
@@ -15,8 +15,13 @@
  * @typedef {{ name: string, state: string, start: number, commit: number, deeds: string[], refusal: string | null, wronged: boolean, moves: Offer[] }} Client
  * @typedef {{ game: "transactions", caption: string[], moves: Offer[], keys: Key[], moreKeys: number, clients: Client[], next?: undefined }} TxnPicture
  *
+ * @typedef {{ role: string, epoch: [number, number] | null, isOld: boolean, snapshotFrom: number | null, log: Cell[] | null, moves: Offer[] }} Peer
+ * @typedef {{ id: number, start: string, end: string, epoch: [number, number], keys: number, peers: Peer[], known: { id: number, version: number, store: number, isOld: boolean } | null, moves: Offer[] }} Region
+ * @typedef {{ region: number, why: string, steps: string[], at: number }} Plan
+ * @typedef {{ game: "cluster", caption: string[], moves: Offer[], regions: Region[], stores: { id: number, states: string[], moves: Offer[] }[], plans: Plan[], next: string | null }} ClusterPicture
+ *
  * @typedef {{ title: string, rows: { text: string }[] }} Panel
- * @typedef {{ panels: Panel[], help: [string, string][], picture: RaftPicture | TxnPicture | null }} Board
+ * @typedef {{ panels: Panel[], help: [string, string][], picture: RaftPicture | TxnPicture | ClusterPicture | null }} Board
  * @typedef {{ line: number, comments: string[], text: string, said: string }} Step
  * @typedef {{ cause: string, line: number, what: string, facts: string[] }} Stop
  * @typedef {{ won: boolean, stars: number, text: string, fork: { line: number } | null }} Verdict
@@ -24,8 +29,8 @@
  * @typedef {{ name: string, opening: string, rule: string, goal: string, harm: string, hints: [string, string][] }} Puzzle
  * @typedef {(script: string, withRule?: boolean) => Promise<Played>} Engine
  *
- * A line of a menu: a text, its notation, and the moves that concern it.
- * @typedef {{ text: string, code?: string, moves: Offer[] }} Choice
+ * A line of a menu: a text, its notation or its picture, and the moves that concern it.
+ * @typedef {{ text: string, code?: string, picture?: () => Node, moves: Offer[] }} Choice
  * Makes a button that opens a menu. Its key is the same in every picture, so the keyboard keeps its place.
  * @typedef {(key: string, className: string, choices: Choice[], ...children: (Node | string)[]) => HTMLButtonElement} Thing
  */

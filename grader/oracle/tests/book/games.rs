@@ -141,6 +141,20 @@ fn a_write_is_acknowledged_refused_or_unknown() {
 }
 
 #[test]
+fn an_unwritten_stage_hides_its_moves() {
+    let offered = |script: &str, stage: &str| {
+        let mut request = Request::new(script);
+        request.stage = stage.into();
+        multiraft_game::play(&request, &mut ()).board.moves.join(", ")
+    };
+    assert_eq!(offered("", "2ca"), "nodes 5");
+    assert_eq!(offered("", "2ca 2x"), "nodes 5, prevote, checkquorum");
+    assert_eq!(offered("", "2ca 3a"), "nodes 5, stage 3a");
+    assert!(!offered("stores 3", "2ca 3a 3b").contains("schedule"));
+    assert!(offered("stores 3", "2ca 3a 3b 3c").contains("schedule"));
+}
+
+#[test]
 fn a_refused_move_names_its_remedy() {
     for (script, remedy) in [
         ("propose n1", "`timeout`"),
@@ -148,6 +162,10 @@ fn a_refused_move_names_its_remedy() {
         ("timeout n1\nrun\nann put x\nann get", "`ann give up`"),
         ("crash n1\ntimeout n1", "`restart`"),
         ("deliver n1 n2", "`show`"),
+        ("timeout n1\nrun\nadd learner n4", "`stage 3a`"),
+        ("stores 3\nmove a s1 s2", "`add store`"),
+        ("stores 3\nstage 3b\nschedule", "3C"),
+        ("stores 3\nput strawberry 1", "7 letters"),
         ("nodes 4", "3 or 5"),
         ("t1 prewrite", "`clients t1 t2`"),
         ("clients t1\nt1 prewrite", "`t1 put x 1`"),

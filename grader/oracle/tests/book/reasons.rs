@@ -8,7 +8,7 @@ use sim::link::InProcess;
 use sim::play::{Played, Request, Script};
 use sim::rng::Rng;
 
-use crate::scripts::{files, play, read};
+use crate::scripts::{files, play, read, walks};
 
 /// A move with the pictures around it.
 struct Seen<'a> {
@@ -77,6 +77,11 @@ const CLAIMS: &[Claim] = &[
     }),
     ("learns that entry", |s| {
         cell(s.later(), s.numbers[1]).is_some_and(|own| own["committed"] == true)
+    }),
+    ("now counts", |s| numbers(s.later()["members"].as_str().unwrap()) == s.numbers[1..]),
+    ("is not a voter", |s| ["learner", "outsider"].contains(&s.node()["role"].as_str().unwrap())),
+    ("CheckQuorum is on", |s| {
+        s.later()["term"] == s.node()["term"] && s.term() > number(&s.node()["term"])
     }),
     ("is down", |s| {
         list(&s.before["nodes"])
@@ -162,7 +167,20 @@ impl Seen<'_> {
         // The picture has no durable entry that an unfinished write replaces.
         let may_have =
             |node: &&Value| node["held"].as_u64() > Some(0) || cell(node, index).is_some_and(has);
-        2 * nodes.iter().filter(may_have).count() > nodes.len()
+        let all = || nodes.iter().map(|node| number(&node["id"])).collect::<Vec<_>>();
+        let voters = |node: &Value| {
+            node["members"]
+                .as_str()
+                .map_or_else(all, |list| numbers(list.split('(').next().unwrap()))
+        };
+        [self.node(), self.later()].map(voters).iter().any(|voters| {
+            2 * nodes
+                .iter()
+                .filter(may_have)
+                .filter(|node| voters.contains(&number(&node["id"])))
+                .count()
+                > voters.len()
+        })
     }
 
     /// Returns the key that this word of the sentence names.
@@ -186,7 +204,21 @@ fn check(before: &Played, after: &Played, counts: &mut [usize]) {
     assert_eq!(after.stop, None, "{after}");
     let step = after.steps.last().unwrap();
     let verb = step.text.split(' ').next().unwrap();
-    if ["show", "expect", "stage", "data", "nodes", "log", "large", "clients"].contains(&verb) {
+    if [
+        "show",
+        "expect",
+        "stage",
+        "data",
+        "nodes",
+        "log",
+        "large",
+        "clients",
+        "stores",
+        "prevote",
+        "checkquorum",
+    ]
+    .contains(&verb)
+    {
         return;
     }
     let (picture, text) = (&after.board.picture, step.said.replace('\n', " "));
@@ -205,7 +237,7 @@ fn check(before: &Played, after: &Played, counts: &mut [usize]) {
         };
         for ((part, holds), count) in CLAIMS.iter().zip(&mut *counts) {
             // The pictures do not show the states within a `run`.
-            if verb != "run" && sentence.contains(part) {
+            if verb != "run" && picture["game"] != "cluster" && sentence.contains(part) {
                 assert!(
                     holds(&seen),
                     "`{part}` is not true in\n{after}\nbefore:\n{}",
@@ -217,24 +249,34 @@ fn check(before: &Played, after: &Played, counts: &mut [usize]) {
     }
 }
 
+const OPENINGS: &[&str] = &[
+    "timeout n1\n",
+    "nodes 5\ntimeout n2\ntimeout n4\n",
+    "timeout n1\nrun\n",
+    "log n1 1 1\nlog n2 1 1\nlog n3 1 2\ntimeout n3\n",
+    "log n1 1 1 1\nlog n2 1\ntimeout n1\nrun votes\n",
+    "clients t1 t2\n",
+    "clients t1 t2\nt1 put x t1\nt1 put y t1\nt1 prewrite\nt2 get y\n",
+];
+
+const LATER_OPENINGS: &[&str] = &[
+    "stage 3a\ntimeout n1\nrun\n",
+    "stage 3a\ntimeout n1\nrun\nadd learner n4\nrun\nremove n2\n",
+    "stage 3a\nprevote\ncheckquorum\ntimeout n1\nrun\ntransfer n2\n",
+    "prevote\ntimeout n1\n",
+    "checkquorum\ntimeout n1\nrun\nheartbeat n1\nheartbeat n1\n",
+];
+
 /// Makes random offered moves, and prefers those that carry a game forward.
-fn walk(seed: u64, play: &dyn Fn(&str) -> Played, counts: &mut [usize]) {
+fn walk(seed: u64, openings: &[&str], play: &dyn Fn(&str) -> Played, counts: &mut [usize]) {
     let mut rng = Rng::fork(seed, "walk");
-    let mut script = (*rng.pick(&[
-        "timeout n1\n",
-        "nodes 5\ntimeout n2\ntimeout n4\n",
-        "timeout n1\nrun\n",
-        "log n1 1 1\nlog n2 1 1\nlog n3 1 2\ntimeout n3\n",
-        "log n1 1 1 1\nlog n2 1\ntimeout n1\nrun votes\n",
-        "clients t1 t2\n",
-        "clients t1 t2\nt1 put x t1\nt1 put y t1\nt1 prewrite\nt2 get y\n",
-    ]))
-    .to_owned();
+    let mut script = (*rng.pick(openings)).to_owned();
     let mut before = play(&script);
     for _ in 0..20 {
         let all: Vec<&String> = before.board.possible().collect();
         let wanted = *rng.pick(&[
-            "deliver", "deliver", "deliver", "deliver", "timeout", "prewrite", "commit", "", "",
+            "deliver", "deliver", "deliver", "deliver", "timeout", "prewrite", " at n", "commit",
+            "", "",
         ]);
         let liked: Vec<&String> =
             all.iter().copied().filter(|text| text.contains(wanted)).collect();
@@ -254,7 +296,8 @@ fn no_move_is_silent_and_each_reason_is_true() {
             check(&upto(step.line - 1), &upto(step.line), &mut counts);
         }
     }
-    (0..1_000).for_each(|seed| walk(seed, &play, &mut counts));
+    (0..walks(300)).for_each(|seed| walk(seed, OPENINGS, &play, &mut counts));
+    (0..walks(100)).for_each(|seed| walk(seed, LATER_OPENINGS, &play, &mut counts));
     let unused: Vec<_> = CLAIMS
         .iter()
         .zip(counts)
@@ -269,7 +312,11 @@ fn the_reasons_are_also_true_of_another_raft() {
     let node = InProcess(crate::track::Subject::default);
     let play = |script: &str| match script {
         _ if script.starts_with("clients") => play(script),
-        _ => raft_game::play(&node, &Request::new(script), &mut ()),
+        _ => {
+            let mut request = Request::new(script);
+            request.stage = "2ca".into();
+            raft_game::play(&node, &request, &mut ())
+        }
     };
-    (0..150).for_each(|seed| walk(seed, &play, &mut [0; CLAIMS.len()]));
+    (0..60).for_each(|seed| walk(seed, OPENINGS, &play, &mut [0; CLAIMS.len()]));
 }

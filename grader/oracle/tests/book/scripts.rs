@@ -6,7 +6,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use sim::link::InProcess;
-use sim::play::{Played, Request, Script};
+use sim::play::{Played, Request};
+use story::Kind;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 const BLOCK: &str = "```text\n$ cargo grade play ";
@@ -14,13 +15,20 @@ const BLOCK: &str = "```text\n$ cargo grade play ";
 /// Plays a script on the reference.
 pub fn play(script: &str) -> Played {
     let request = Request::new(script);
-    if Script::parse(script).is_ok_and(|script| script.is_about_transactions()) {
-        let store = InProcess(crate::project4::subject::Store::default);
-        txn_game::play(&store, &request, &mut ())
-    } else {
-        let node = InProcess(crate::project2::subject::Node::default);
-        raft_game::play(&node, &request, &mut ())
+    match Kind::of(script) {
+        Kind::Transactions => {
+            txn_game::play(&InProcess(crate::project4::subject::Store::default), &request, &mut ())
+        }
+        Kind::Raft => {
+            raft_game::play(&InProcess(crate::project2::subject::Node::default), &request, &mut ())
+        }
+        Kind::Members | Kind::Cluster => multiraft_game::play_remembering(&request, None),
     }
+}
+
+/// Returns a number of random walks. `TINYKV_WALKS` replaces it, for a longer run.
+pub fn walks(usual: u64) -> u64 {
+    std::env::var("TINYKV_WALKS").map_or(usual, |text| text.parse().unwrap())
 }
 
 pub fn read(path: impl AsRef<Path>) -> String {
@@ -63,7 +71,9 @@ fn the_chapters_show_the_real_output_of_every_script() {
 fn the_small_raft_can_follow_every_script() {
     let node = InProcess(crate::track::Subject::default);
     let scripts = files("docs/scripts").into_iter().chain(["docs/tour.play".into()]);
-    for script in scripts.map(read).filter(|s| !s.starts_with("clients")) {
+    for script in scripts.map(read).filter(|s| {
+        Kind::of(s) == Kind::Raft && !s.contains("prevote") && !s.contains("checkquorum")
+    }) {
         let played = raft_game::play(&node, &Request::new(&script), &mut ());
         assert_eq!(played.stop, None, "{played}");
     }
@@ -72,7 +82,9 @@ fn the_small_raft_can_follow_every_script() {
 #[test]
 fn the_manual_lists_every_move() {
     let page = read("docs/src/play.md");
-    for (form, meaning) in ["", "clients a"].into_iter().flat_map(|game| play(game).board.help) {
+    for (form, meaning) in
+        ["", "clients a", "stores 3"].into_iter().flat_map(|game| play(game).board.help)
+    {
         let row = format!("| `{form}` | {meaning} |");
         assert!(page.contains(&row), "play.md lacks {row}");
     }

@@ -50,18 +50,24 @@ pub fn build(options: &Options) -> Result<bool> {
     let built = match Reference::find(options.reference.as_ref().unwrap_or(&root)) {
         Err(e) if options.reference.is_some() => return Err(e),
         Err(e) => Err(format!("{e:#}")),
-        Ok(reference) => match reference.module()? {
-            Some(module) => Ok(player::page(&root, &reference.puzzles, &module)?),
+        Ok(reference) => match reference.modules()? {
+            Some([first, second]) => {
+                Ok([player::page(&root, &reference.puzzles, &first)?, player::script(&second)?])
+            }
             None => Err(format!("Rust lacks a target. Install it:\n  rustup target add {WASM}")),
         },
     };
     missing.extend(built.as_ref().err().map(|why| format!("The player was not built: {why}")));
     // mdBook empties its folder, and the starter of a release comes with a player.
-    let player = built.ok().or_else(|| fs::read_to_string(&live).ok());
+    let paths = [live.clone(), book.join("regions.js")];
+    let player = built.map_or_else(
+        |_| paths.each_ref().map(|path| fs::read_to_string(path).ok()),
+        |texts| texts.map(Some),
+    );
 
     let mdbook = Command::new("mdbook").arg("build").arg(root.join("docs")).output();
-    if let Some(page) = &player {
-        view::write(&live, page)?;
+    for (path, text) in paths.iter().zip(&player) {
+        text.iter().try_for_each(|text| view::write(path, text))?;
     }
     match mdbook {
         Err(e) if e.kind() == ErrorKind::NotFound => missing.push(
@@ -70,7 +76,7 @@ pub fn build(options: &Options) -> Result<bool> {
         done => {
             let done = done.context("mdbook cannot be started")?;
             ensure!(done.status.success(), "mdbook failed:\n{}", String::from_utf8_lossy(&done.stderr));
-            extend_pages(&root, &book, repository.as_deref(), player.is_some())?;
+            extend_pages(&root, &book, repository.as_deref(), player[0].is_some())?;
         }
     }
     for part in &missing {

@@ -27,9 +27,7 @@ pub fn page(root: &Path, puzzles: &[Puzzle], module: &[u8]) -> Result<String> {
         examples.insert(name, files::read(&path)?);
     }
     let tour = files::read(&root.join("docs/tour.play"))?;
-    let mut packed = GzEncoder::new(Vec::new(), Compression::best());
-    packed.write_all(module)?;
-    let module = BASE64_STANDARD.encode(packed.finish()?);
+    let module = pack(module)?;
     let data = serde_json::json!({ "examples": examples, "tour": tour, "puzzles": puzzles, "module": module });
     let all = |wanted| {
         page::FILES.iter().filter(|file| file.1 == wanted).map(|file| file.2).collect::<String>()
@@ -40,4 +38,15 @@ pub fn page(root: &Path, puzzles: &[Puzzle], module: &[u8]) -> Result<String> {
         PAGE.replace("/* style */", &all("text/css")).replace("/* code */", &code.join("\n"));
     // No comment of a script may close the element.
     Ok(page.replace("/* data */", &data.to_string().replace('<', "\\u003c")))
+}
+
+/// Returns a file with the module of project 3. Such a page may still load a plain script.
+pub fn script(module: &[u8]) -> Result<String> {
+    Ok(format!("document.currentScript.dataset.module = \"{}\";\n", pack(module)?))
+}
+
+fn pack(module: &[u8]) -> Result<String> {
+    let mut packed = GzEncoder::new(Vec::new(), Compression::best());
+    packed.write_all(module)?;
+    Ok(BASE64_STANDARD.encode(packed.finish()?))
 }

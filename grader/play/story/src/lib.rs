@@ -13,11 +13,41 @@ use std::cell::RefCell;
 
 use serde::Serialize;
 use sim::failure::Outcome;
-use sim::play::{self, Board, Cause, Game, Played, Request, Stop, Watch};
+use sim::play::{self, Board, Cause, Game, Played, Request, Script, Stop, Watch};
 use sim::shrink::class;
 
 /// The width of the sentences in a terminal, beside the column of the moves.
 const WIDTH: usize = 58;
+
+/// The games, by the code that they need.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    Raft,
+    /// Raft with the node of project 3.
+    Members,
+    Cluster,
+    Transactions,
+}
+
+impl Kind {
+    /// Returns the game of a script. One that does not parse is about Raft, which refuses it.
+    pub fn of(script: &str) -> Self {
+        let script = Script::parse(script).unwrap_or_default();
+        if script.is_about_transactions() {
+            Kind::Transactions
+        } else if script
+            .steps
+            .first()
+            .is_some_and(|step| step.text.split(' ').next() == Some("stores"))
+        {
+            Kind::Cluster
+        } else if script.steps.iter().any(|step| step.text == "stage 3a") {
+            Kind::Members
+        } else {
+            Kind::Raft
+        }
+    }
+}
 
 /// A game that explains its moves.
 pub trait Scene {
@@ -32,7 +62,7 @@ pub trait Scene {
 }
 
 /// The effects of a move. A line that only sets up or checks the game has none.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Turn {
     /// The message or the answer in the compact notation, or empty.

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
+use story::Kind;
 
 use crate::browser::{self, Browser};
 use crate::page::Page;
@@ -116,11 +117,14 @@ fn each_puzzle_gets_two_stars_by_clicks() {
             let script = read(&format!("grader/live/solutions/{name}-harm.play"));
             script
                 .lines()
-                .filter(|line| !line.starts_with("clients"))
+                .filter(|line| !puzzle["opening"].as_str().is_some_and(|text| text.trim() == *line))
                 .for_each(|line| page.make(line));
             assert!(page.text(".goal").starts_with("★★ Solved"), "{name}");
             page.says("Harm: ");
-            assert!(page.0.eval("document.querySelectorAll('.wronged').length").as_u64() > Some(0));
+            assert!(
+                page.0.eval("document.querySelectorAll('.wronged, .cluster').length").as_u64()
+                    > Some(0)
+            );
         }
     }
     page.visit("break-it.html");
@@ -143,6 +147,34 @@ fn every_message_of_a_crowded_board_can_be_selected() {
             page.click(&format!("[data-key={key}]"));
             page.0.press("Escape");
         }
+    }
+}
+
+#[test]
+#[ignore = "needs the built book"]
+fn a_cluster_keeps_its_keys_through_splits_and_a_dead_store() {
+    let mut page = Page::of_book();
+    for screen in SCREENS {
+        page.play_in("play.html#raft", screen);
+        page.0.eval("location = 'live.html#script='");
+        page.0.until("document.querySelector(\"[value='stores 3']\") !== null");
+        for line in [
+            "stores 3",
+            "load 20",
+            "split m10",
+            "load 20",
+            "load 20",
+            "add store",
+            "schedule",
+            "crash s1",
+        ] {
+            page.make(line);
+        }
+        (0..3).for_each(|_| page.make("schedule"));
+        page.make("check");
+        page.says("reads back all 60 keys, each with its acknowledged value");
+        page.click(".region");
+        assert!(page.logs().as_array().unwrap().len() >= 3);
     }
 }
 
@@ -171,6 +203,7 @@ fn axe_finds_nothing_serious() {
             (won("figure-8"), ".hints"),
             (won("expired-lock"), ".actor"),
             ("live.html#example=dies-after-commit".into(), ".turn"),
+            ("live.html#example=dead-store".into(), ".region"),
         ] {
             page.visit(&address);
             page.click(button);
@@ -251,15 +284,18 @@ fn a_reader_branches_off_an_example_and_shares_a_solved_puzzle() {
 
 #[test]
 #[ignore = "needs the built book"]
-fn the_module_is_small_and_gives_the_traces_of_the_program() {
+fn the_modules_are_small_and_give_the_traces_of_the_programs() {
     let mut page = Page::of_book();
     page.visit("live.html");
     let gzipped = page.0.eval("atob(JSON.parse(data.textContent).module).length");
     assert!(gzipped.as_u64().unwrap() < 1_000_000, "{gzipped} bytes");
 
-    // This builds the program.
+    // This builds the programs.
     assert_eq!(puzzles::judge("figure-8", &["docs/scripts/figure-8.play"]).0, 0);
-    let program = Path::new(env!("CARGO_BIN_EXE_grade-play")).with_file_name("grade-puzzles");
+    assert_eq!(puzzles::judge("overlap", &["grader/live/solutions/overlap.play"]).0, 0);
+    assert_eq!(page.0.eval("document.querySelector('script[src]')"), Value::Null);
+    let gzipped = read("docs/book/regions.js").len() * 3 / 4;
+    assert!(gzipped < 2_000_000, "{gzipped} bytes");
     let examples = fs::read_dir(root().join("docs/scripts")).unwrap();
     let examples = examples.map(|file| (fs::read_to_string(file.unwrap().path()).unwrap(), None));
     let solution = |puzzle: Value| {
@@ -268,7 +304,10 @@ fn the_module_is_small_and_gives_the_traces_of_the_program() {
     };
     for (script, puzzle) in examples.chain(puzzles::all().into_iter().map(solution)) {
         let question = json!({ "request": { "script": script, "trace": true }, "puzzle": puzzle });
-        let mut native = Command::new(&program);
+        let is_later = matches!(Kind::of(&script), Kind::Members | Kind::Cluster);
+        let program = if is_later { "grade-puzzles-regions" } else { "grade-puzzles" };
+        let mut native =
+            Command::new(Path::new(env!("CARGO_BIN_EXE_grade-play")).with_file_name(program));
         let mut native = native.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         write!(native.stdin.take().unwrap(), "{question}").unwrap();
         let native: Value =

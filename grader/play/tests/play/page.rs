@@ -6,7 +6,7 @@ use crate::browser::Browser;
 
 /// Returns a point at which an element is on top, or else its description.
 const POINT: &str = "(it) => {
-    if (it.closest('.menu, .clients') || !it.closest('.player')) it.scrollIntoView({ block: 'nearest' });
+    if (it.closest('.menu, .clients, .store') || !it.closest('.player')) it.scrollIntoView({ block: 'nearest' });
     const box = it.getBoundingClientRect();
     for (const down of [5, 3, 7, 2, 8, 4, 6, 1, 9]) for (const right of [5, 3, 7, 2, 8, 4, 6, 1, 9]) {
         const [x, y] = [box.x + box.width * right / 10, box.y + box.height * down / 10];

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use story::Kind;
 
 pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
@@ -30,7 +31,7 @@ pub fn judge(name: &str, paths: &[&str]) -> (i32, String) {
 fn each_puzzle_has_a_solution_and_the_empty_script_loses() {
     let page = read("docs/src/break-it.md").replace('\n', " ");
     let sections: Vec<&str> = page.split("### ").skip(1).collect();
-    assert_eq!((sections.len(), all().len()), (12, 12));
+    assert_eq!((sections.len(), all().len()), (16, 16));
     let empty = tempfile::NamedTempFile::new().unwrap();
     let empty = empty.path().to_str().unwrap();
     for (puzzle, section) in all().iter().zip(sections) {
@@ -47,13 +48,21 @@ fn each_puzzle_has_a_solution_and_the_empty_script_loses() {
             assert!(section.contains(part), "the book's {name} lacks `{part}`");
         }
         let [one, two] = ["", "-harm"].map(|end| format!("grader/live/solutions/{name}{end}.play"));
-        let (_, text) = judge(name, &[&one, &two, empty, "docs/scripts"]);
+        let (_, text) = judge(name, &[&one, &two, empty]);
         assert!(
             text.contains(&format!("ok      {one}, one star\nok      {two}, two stars")),
             "{text}"
         );
         assert!(text.contains(&format!("failed  {empty}, Not solved")), "{text}");
-        assert!(section.contains("(practice)") || !text.contains("ok      docs"), "{text}");
+        // Only the scripts of the puzzle's own game can win it.
+        let kind = Kind::of(puzzle["opening"].as_str().unwrap_or_default());
+        let examples =
+            fs::read_dir(root().join("docs/scripts")).unwrap().map(|file| file.unwrap().path());
+        let examples: Vec<_> =
+            examples.filter(|path| Kind::of(&fs::read_to_string(path).unwrap()) == kind).collect();
+        let (_, text) =
+            judge(name, &examples.iter().map(|path| path.to_str().unwrap()).collect::<Vec<_>>());
+        assert!(section.contains("(practice)") || text.contains("\n0 of "), "{text}");
     }
 }
 

@@ -52,7 +52,8 @@ impl Watch for () {}
 pub struct Request {
     /// The text of the script.
     pub script: String,
-    /// The last stage of Raft that is written, such as `2aa`. Empty for all stages.
+    /// The last stage of Raft that is written, such as `2aa`, and then each later stage that is: `2ca 3a`.
+    /// Empty for all stages.
     pub stage: String,
     /// Records a trace for the viewer.
     pub trace: bool,

@@ -103,6 +103,9 @@ pub struct World<'w, 'a> {
     calm: bool,
     failed: Option<Failure>,
     blamed: Vec<usize>,
+    // See `World::tolerate`.
+    is_tolerant: bool,
+    objection: Option<Failure>,
     history: History,
     monitors: Monitors,
     coverage: Coverage,
@@ -152,6 +155,8 @@ impl<'w, 'a> World<'w, 'a> {
             calm: false,
             failed: None,
             blamed: Vec::new(),
+            is_tolerant: false,
+            objection: None,
             history: History::default(),
             monitors: Monitors::default(),
             coverage: Coverage::default(),
@@ -176,6 +181,27 @@ impl<'w, 'a> World<'w, 'a> {
     /// Makes the run fail if a store sends a message of more than this many bytes.
     pub fn limit_messages(&mut self, bytes: usize) {
         self.max_message = bytes;
+    }
+
+    /// Lets the world go on after the monitors have found a broken rule. They then stop for good, and
+    /// their views become stale. A game uses this to show the harm that follows.
+    pub fn tolerate(&mut self) {
+        self.is_tolerant = true;
+    }
+
+    /// Returns the broken rule that [was tolerated](Self::tolerate).
+    pub fn objection(&self) -> Option<&Failure> {
+        self.objection.as_ref()
+    }
+
+    fn monitor<T: Default>(&mut self, check: impl FnOnce(&mut Self) -> Outcome<T>) -> Outcome<T> {
+        if self.objection.is_none() {
+            match check(self) {
+                Err(failure) if self.is_tolerant => self.objection = Some(failure),
+                checked => return checked,
+            }
+        }
+        Ok(T::default())
     }
 
     /// The current virtual time.

@@ -184,7 +184,8 @@ impl World<'_, '_> {
         for region in &shown.removed {
             self.trace.line(self.now, || Traced::Gone { n: id, region: *region });
         }
-        let mut seen = self.monitors.observe(id, self.now, asked, shown, &mut self.coverage)?;
+        let mut seen =
+            self.monitor(|w| w.monitors.observe(id, w.now, asked, shown, &mut w.coverage))?;
         self.changed(id, &seen);
         if seen.again {
             let look = self.monitors.whole();
@@ -201,8 +202,8 @@ impl World<'_, '_> {
     pub(super) fn look(&mut self, id: NodeId, look: Look) -> Outcome<crate::monitors::Seen> {
         for effect in self.exchange(id, Event::Look, Some(look.clone()))? {
             if let Effect::Inspected(shown) = effect {
-                let seen =
-                    self.monitors.observe(id, self.now, &look, &shown, &mut self.coverage)?;
+                let seen = self
+                    .monitor(|w| w.monitors.observe(id, w.now, &look, &shown, &mut w.coverage))?;
                 self.changed(id, &seen);
                 return Ok(seen);
             }

@@ -55,7 +55,8 @@ impl World<'_, '_> {
         for event in told {
             self.trace.line(now, || event);
         }
-        self.monitors.sent(from, now, &info).map_err(|failure| self.with_round(from, failure))?;
+        self.monitor(|world| world.monitors.sent(from, now, &info))
+            .map_err(|failure| self.with_round(from, failure))?;
         if !self.nodes.contains_key(&to) {
             self.heard_by_helper(id, from, to, channel, &bytes);
             return Ok(());

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use proto::eraftpb::{Message, MessageType};
+use proto::eraftpb::{ConfState, Message, MessageType};
 use raft_suite::harness::messages::Packet;
 use raft_suite::harness::play::group::Group;
 use raft_suite::harness::play::moves::{Action, Fate, Move};
@@ -10,6 +10,7 @@ use raft_suite::harness::protocol::{Role, Status};
 use story::list;
 
 use crate::arrivals::{self, Rank, Sentence, changes};
+use crate::members;
 use crate::witness::Witness;
 
 /// The facts that a move destroys.
@@ -19,6 +20,7 @@ pub(crate) struct Before {
     /// The state of the first node that it names, and that node's unfinished writes.
     status: Option<Status>,
     writes: usize,
+    conf: ConfState,
 }
 
 impl Before {
@@ -28,7 +30,8 @@ impl Before {
             _ => None,
         };
         let id = next.nodes().first().copied().unwrap_or(0);
-        Before { packet, status: group.statuses.get(&id).cloned(), writes: writes(group, id) }
+        let conf = group.nodes.get(&id).map(|node| node.conf().clone()).unwrap_or_default();
+        Before { packet, status: group.statuses.get(&id).cloned(), writes: writes(group, id), conf }
     }
 }
 
@@ -54,7 +57,7 @@ pub(crate) fn tell(
     let arrived = witness.ended.len() - lost.len();
     let mut said = match next {
         Move::Set(_) => return Vec::new(),
-        Move::At(id, action) => at_node(group, *id, *action, before, &witness.sent),
+        Move::At(id, action) => at_node(group, *id, *action, before, witness),
         Move::Propose(id, _) => proposal(group, *id, before, &witness.sent).into_iter().collect(),
         Move::Message(Fate::Duplicate, pick) => {
             let name = before.packet.as_ref().map(|packet| arrivals::name(&packet.msg));
@@ -72,6 +75,35 @@ pub(crate) fn tell(
         Move::Heal => vec!["All links work. Lost messages stay lost.".into()],
     };
     said.extend(answers);
+    said.extend(losses(&lost));
+    said
+}
+
+/// Tells what a leader has done with an order about its members.
+pub(crate) fn order(
+    group: &Group<'_>,
+    id: u64,
+    wish: &str,
+    refusal: Option<String>,
+    before: &Before,
+    witness: &Witness,
+) -> Vec<String> {
+    let mut said = vec![match &refusal {
+        Some(why) => format!("n{id} refuses to {wish}: {why}."),
+        None => format!("n{id} is asked to {wish}."),
+    }];
+    said.extend(proposal(group, id, before, &witness.sent));
+    match receivers(&witness.sent, MessageType::MsgTimeoutNow) {
+        Some(heir) => said.push(format!("n{id} tells {heir} to campaign at once.")),
+        None if said.len() == 1 && refusal.is_none() => {
+            said.push(format!("n{id} tells nobody to campaign yet."))
+        }
+        None => {}
+    }
+    said.extend(
+        members::change(&before.conf, group.nodes[&id].conf()).map(|text| format!("n{id} {text}.")),
+    );
+    let lost: Vec<_> = witness.ended.iter().filter_map(|(m, why)| Some((m, (*why)?))).collect();
     said.extend(losses(&lost));
     said
 }
@@ -139,8 +171,9 @@ fn at_node(
     id: u64,
     action: Action,
     before: &Before,
-    sent: &[Message],
+    witness: &Witness,
 ) -> Vec<String> {
+    let sent = &witness.sent[..];
     let (disk, after) = (group.nodes[&id].disk.durable(), group.statuses.get(&id));
     let writes = count(before.writes, "unfinished write", "unfinished writes");
     let loses = if before.writes > 0 { format!(", and loses {writes}") } else { String::new() };
@@ -154,6 +187,18 @@ fn at_node(
         Action::Timeout => {
             let did = before.status.as_ref().zip(after).and_then(|(old, new)| changes(old, new));
             let asks = receivers(sent, MessageType::MsgRequestVote);
+            if let Some(asked) =
+                receivers(sent, MessageType::MsgRequestPreVote).filter(|_| asks.is_none())
+            {
+                return vec![format!(
+                    "n{id}'s timer runs out, so it asks {asked} whether it could win an election."
+                )];
+            }
+            if did.is_none() && !before.conf.voters.contains(&id) {
+                return vec![format!(
+                    "n{id}'s timer runs out, and it starts no election: it is not a voter."
+                )];
+            }
             match (after.filter(|after| after.role == Role::Candidate && after.vote == id), did) {
                 (Some(after), Some(_)) => {
                     let then = match asks {
@@ -174,12 +219,27 @@ fn at_node(
                 ),
             }
         }
+        Action::Heartbeat if after.is_some_and(|after| after.role != Role::Leader) => {
+            let heard = before
+                .conf
+                .voters
+                .iter()
+                .filter(|from| **from == id || witness.has_heard(id, **from));
+            let is_alone =
+                group.start.check_quorum && heard.count() <= before.conf.voters.len() / 2;
+            let why =
+                if is_alone { ": no majority has answered it since its last check" } else { "" };
+            format!("n{id} stops leading{why}.")
+        }
         Action::Heartbeat => match heartbeats {
             Some(to) => format!("n{id} sends a heartbeat to {to}, to say that it still leads."),
             None => format!("n{id}'s clock ticks, and it sends no heartbeat."),
         },
         Action::Read => match heartbeats {
             Some(to) => format!("n{id} first asks {to} whether it still leads."),
+            None if before.conf.voters == [id] => {
+                format!("n{id} is the only voter, and need not ask.")
+            }
             None if group.reads.last().is_some_and(|read| read.index.is_some()) => {
                 format!("n{id} accepts the read, although it has asked no other node.")
             }
@@ -212,6 +272,13 @@ fn at_node(
             format!("n{id} replaces its entries up to {} with a snapshot.", disk.truncated.0)
         }
     };
-    let commit = before.status.as_ref().and_then(|before| arrivals::commits(group, id, before));
-    [first].into_iter().chain(commit.map(|(_, text)| format!("n{id} {text}."))).collect()
+    let commit = before
+        .status
+        .as_ref()
+        .and_then(|status| arrivals::commits(group, id, status, &before.conf));
+    let more = commit
+        .map(|(_, text)| text)
+        .into_iter()
+        .chain(members::change(&before.conf, group.nodes[&id].conf()));
+    [first].into_iter().chain(more.map(|text| format!("n{id} {text}."))).collect()
 }

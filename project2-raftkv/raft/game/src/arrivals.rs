@@ -5,11 +5,13 @@
 
 use std::collections::BTreeSet;
 
-use proto::eraftpb::{Entry, Message, MessageType as T};
+use proto::eraftpb::{ConfState, Entry, Message, MessageType as T};
 use raft_suite::harness::notation;
 use raft_suite::harness::play::group::Group;
 use raft_suite::harness::protocol::{Role, Status};
 use raft_suite::harness::world::disk::Image;
+
+use crate::{members, options};
 
 /// The importance of a sentence. A move with many messages tells only the highest ones.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,6 +40,8 @@ pub(crate) struct Arrival<'a> {
     pub m: &'a Message,
     pub before: &'a Status,
     pub after: &'a Status,
+    /// The receiver's members before the message.
+    pub conf: &'a ConfState,
     /// The terms that the receiver had at the base of an append, and at each of its entries.
     pub terms: Vec<Option<u64>>,
     /// The messages that the receiver has sent meanwhile.
@@ -47,14 +51,21 @@ pub(crate) struct Arrival<'a> {
 }
 
 /// The importance of an action, and its words after the node's name.
-type Said = (Rank, String);
+pub(crate) type Said = (Rank, String);
 
 /// Names a message: `n1's heartbeat`.
 pub(crate) fn name(m: &Message) -> String {
     let noun = match m.msg_type() {
         T::MsgRequestVote => "request for a vote",
+        T::MsgRequestPreVote => "request for a pre-vote",
         T::MsgRequestVoteResponse if !m.reject => "vote",
-        T::MsgRequestVoteResponse | T::MsgAppendResponse if m.reject => "refusal",
+        T::MsgRequestPreVoteResponse if !m.reject => "pre-vote",
+        T::MsgRequestVoteResponse | T::MsgRequestPreVoteResponse | T::MsgAppendResponse
+            if m.reject =>
+        {
+            "refusal"
+        }
+        T::MsgTimeoutNow => "order to campaign",
         T::MsgAppendResponse | T::MsgHeartbeatResponse => "answer",
         T::MsgAppend => "append",
         T::MsgHeartbeat => "heartbeat",
@@ -69,7 +80,11 @@ pub(crate) fn entries(entries: &[Entry]) -> String {
     match entries {
         [] => "no entry".into(),
         [one] if one.data.is_empty() => format!("entry {}", one.index),
-        [one] => format!("entry {} ({})", one.index, String::from_utf8_lossy(&one.data)),
+        [one] => {
+            let value =
+                members::label(one).unwrap_or_else(|| String::from_utf8_lossy(&one.data).into());
+            format!("entry {} ({value})", one.index)
+        }
         [first, .., last] => format!("entries {} to {}", first.index, last.index),
     }
 }
@@ -91,30 +106,43 @@ pub(crate) fn changes(before: &Status, after: &Status) -> Option<String> {
     Some(story::list(parts)).filter(|text| !text.is_empty())
 }
 
-/// Says that a leader has committed entries, if it has.
-pub(crate) fn commits(group: &Group<'_>, id: u64, before: &Status) -> Option<Said> {
-    let after = group.statuses.get(&id).filter(|after| after.role == Role::Leader)?;
+/// Says that a leader has committed entries, if it has. `conf` has its members before.
+pub(crate) fn commits(
+    group: &Group<'_>,
+    id: u64,
+    before: &Status,
+    conf: &ConfState,
+) -> Option<Said> {
+    let after = group
+        .statuses
+        .get(&id)
+        .filter(|after| before.role == Role::Leader && after.term == before.term)?;
     let index = Some(after.committed).filter(|index| *index > before.committed)?;
-    let (term, holders) = copies(group, id, index);
-    let (does, size) = (format!("commits entry {index}"), group.nodes.len());
+    // A commit can change the members, and those may commit more.
+    let has_majority = |conf: &&ConfState| copies(group, id, index, conf).1 > conf.voters.len() / 2;
+    let conf = [conf, group.nodes[&id].conf()].into_iter().find(has_majority).unwrap_or(conf);
+    let (term, holders) = copies(group, id, index, conf);
+    let (does, size) = (format!("commits entry {index}"), conf.voters.len());
+    let disks = if size == group.nodes.len() { "disks" } else { "voters' disks" };
     Some(if holders <= size / 2 {
-        (Rank::Strange, format!("{does}, although it is on only {holders} of the {size} disks"))
+        (Rank::Strange, format!("{does}, although it is on only {holders} of the {size} {disks}"))
     } else if term < after.term {
         (Rank::Strange, format!("{does}, although it is from the earlier term {term}"))
     } else {
-        (Rank::Committed, format!("{does}: {holders} of the {size} disks have it"))
+        (Rank::Committed, format!("{does}: {holders} of the {size} {disks} have it"))
     })
 }
 
-/// Returns the term of a node's entry, and the number of disks that have this entry.
-fn copies(group: &Group<'_>, id: u64, index: u64) -> (u64, usize) {
+/// Returns the term of a node's entry, and the number of voters that have this entry on disk.
+fn copies(group: &Group<'_>, id: u64, index: u64, conf: &ConfState) -> (u64, usize) {
     let log = group.nodes[&id].disk.written();
     let term = log.term(index).unwrap_or(0);
     // After a broken rule, two entries can have the same index and term.
     let is_same = |disk: &&Image| {
         disk.entry(index).zip(log.entry(index)).is_none_or(|(one, other)| one == other)
     };
-    let disks = group.nodes.values().map(|node| node.disk.durable());
+    let disks =
+        conf.voters.iter().filter_map(|id| group.nodes.get(id)).map(|node| node.disk.durable());
     (term, disks.filter(|disk| disk.holds(index, term)).filter(is_same).count())
 }
 
@@ -125,9 +153,15 @@ impl Arrival<'_> {
         let (name, mut said) = (name(m), Vec::new());
         let is_answer = matches!(
             m.msg_type(),
-            T::MsgRequestVoteResponse | T::MsgAppendResponse | T::MsgHeartbeatResponse
+            T::MsgRequestVoteResponse
+                | T::MsgRequestPreVoteResponse
+                | T::MsgAppendResponse
+                | T::MsgHeartbeatResponse
+                | T::MsgTimeoutNow
         );
-        if m.term > after.term {
+        if let Some(special) = options::tell(self) {
+            said.push(special);
+        } else if m.term > after.term {
             let text =
                 format!("stays in term {}, although {name} is from term {}", after.term, m.term);
             said.push((Rank::Strange, text));
@@ -140,6 +174,10 @@ impl Arrival<'_> {
             said.extend(self.steps_down());
             said.extend(self.current());
         }
+        let rank = if after.role == Role::Leader { Rank::Replaced } else { Rank::Committed };
+        said.extend(
+            members::change(self.conf, self.group.nodes[&m.to].conf()).map(|text| (rank, text)),
+        );
         let mut sentences: Vec<Sentence> = Vec::new();
         for (rank, text) in said {
             sentences.push(Sentence { rank, node: m.to, text: format!("n{} {text}.", m.to) });
@@ -151,7 +189,7 @@ impl Arrival<'_> {
         sentences
     }
 
-    fn answer(&self) -> Option<&Message> {
+    pub fn answer(&self) -> Option<&Message> {
         self.sent.iter().find(|answer| answer.to == self.m.from)
     }
 
@@ -159,9 +197,14 @@ impl Arrival<'_> {
         let Arrival { m, before, after, .. } = *self;
         let grants =
             |answer: &&Message| answer.msg_type() == T::MsgRequestVoteResponse && !answer.reject;
+        // A message of any term may teach a commit index, and that may change the members.
         let did = changes(before, after)
+            .filter(|_| self.conf == self.group.nodes[&m.to].conf())
             .or_else(|| self.answer().filter(grants).map(|_| format!("votes for n{}", m.from)))
-            .or_else(|| (before.progress != after.progress).then(|| "counts it".into()));
+            .or_else(|| {
+                (before.progress != after.progress && self.conf == self.group.nodes[&m.to].conf())
+                    .then(|| "counts it".into())
+            });
         let (name, (old, new)) = (name(m), (m.term, before.term));
         if let Some(did) = did {
             return (
@@ -217,7 +260,7 @@ impl Arrival<'_> {
         [first].into_iter().chain(self.learns_commit()).collect()
     }
 
-    fn unexplained(&self) -> Said {
+    pub fn unexplained(&self) -> Said {
         let did = changes(self.before, self.after);
         let did =
             did.map_or("its role and its log stay as they are".into(), |did| format!("it {did}"));
@@ -269,7 +312,7 @@ impl Arrival<'_> {
     fn count(&self) -> Said {
         let Arrival { m, after, votes: [yes, no], .. } = *self;
         let votes = yes.len();
-        let (size, needed) = (self.group.nodes.len(), self.group.nodes.len() / 2 + 1);
+        let (size, needed) = (self.conf.voters.len(), self.conf.voters.len() / 2 + 1);
         let leads = format!("becomes the leader of term {}", after.term);
         let tally = format!("it has {votes} of the {size} votes");
         match after.role {
@@ -381,13 +424,16 @@ impl Arrival<'_> {
     fn progress(&self) -> Vec<Said> {
         let Arrival { group, m, before, after, .. } = *self;
         let (from, index) = (m.from, m.index);
-        if let Some(commit) = commits(group, m.to, before) {
+        if let Some(commit) = commits(group, m.to, before, self.conf) {
             return vec![commit];
         }
         if changes(before, after).is_some() {
             return vec![self.unexplained()];
         }
         let next = match self.answer() {
+            _ if self.sent.iter().any(|next| next.msg_type() == T::MsgTimeoutNow) => {
+                ", and tells it to campaign".into()
+            }
             Some(next) if next.snapshot.is_some() => ", and sends it a snapshot".into(),
             Some(next) if !next.entries.is_empty() => {
                 format!(", and sends it {}", entries(&next.entries))
@@ -400,10 +446,10 @@ impl Arrival<'_> {
             _ if index == 0 => format!("from n{from}"),
             _ => format!("that n{from} has the entries up to {index}"),
         };
-        let (term, holders) = copies(group, m.to, index);
+        let (term, holders) = copies(group, m.to, index, self.conf);
         let is_old =
             m.msg_type() == T::MsgAppendResponse && !m.reject && (1..after.term).contains(&term);
-        let waits = is_old && index > after.committed && holders > group.nodes.len() / 2;
+        let waits = is_old && index > after.committed && holders > self.conf.voters.len() / 2;
         let waits = waits.then(|| {
             let why = format!("a majority has it, but it is from the earlier term {term}");
             (Rank::Stored, format!("does not commit entry {index}: {why}"))

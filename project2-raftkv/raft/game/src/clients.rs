@@ -269,7 +269,14 @@ impl Clients {
             let machine = self.machines.entry(*id).or_default();
             let known = machine.last_key_value().map_or(0, |(index, _)| *index);
             let new = node.executed.iter().rev().take_while(|entry| entry.index > known);
-            machine.extend(new.map(|entry| (entry.index, entry.clone())));
+            let value = |entry: &Entry| {
+                if entry.entry_type == 0 {
+                    entry.clone()
+                } else {
+                    Entry { term: entry.term, ..Entry::default() }
+                }
+            };
+            machine.extend(new.map(|entry| (entry.index, value(entry))));
         }
         for (from, to, index) in snapshots {
             let state = self.machines.get(from).into_iter().flat_map(|all| all.range(..=index));

@@ -14,7 +14,7 @@ use story::Offer;
 
 use crate::clients::{Attempt, Outcome};
 use crate::scene::{HELP, Raft};
-use crate::{actions, arrivals};
+use crate::{actions, arrivals, members};
 
 /// The numbers of messages in flight, of finished messages and of requests that the page gets.
 const FLIGHTS: usize = 200;
@@ -39,15 +39,31 @@ pub(crate) fn board(raft: &Raft<'_>) -> Board {
     for (id, row) in (1..).zip(&mut board.panels[0].rows) {
         let (status, hard) = (group.statuses.get(&id), group.nodes[&id].disk.written().hard);
         let moves = node_moves(raft, id);
+        let (log, conf) = (group.nodes[&id].disk.written(), group.nodes[&id].conf());
+        for cell in &mut row.log {
+            cell.value = log
+                .entry(cell.index)
+                .and_then(members::label)
+                .unwrap_or_else(|| cell.value.clone());
+        }
+        let role = match &*row.colour {
+            "follower" if conf.learners.contains(&id) => "learner",
+            "follower" if !conf.voters.contains(&id) => "outsider",
+            role => role,
+        };
+        let believed = raft.has_members.then(|| members::short(conf));
+        row.text = row.text.replacen(&row.colour, role, 1);
+        row.text.extend(believed.iter().flat_map(|list| [", members ", list]));
         row.moves = texts(&moves);
-        for other in id + 1..=group.start.size {
+        for other in id + 1..=group.nodes.len() as u64 {
             let (moves, cut) = (link_moves(raft, id, other), group.cut.contains(&(id, other)));
             row.moves.extend(texts(&moves));
             links.push(json!({ "a": id, "b": other, "cut": cut, "moves": moves }));
         }
         nodes.push(json!({
             "id": id,
-            "role": row.colour,
+            "role": role,
+            "members": believed,
             "term": status.map_or(hard.term, |status| status.term),
             "vote": status.map_or(hard.vote, |status| status.vote),
             "held": group.drivers[&id].is_held.then(|| actions::writes(group, id)),
@@ -114,8 +130,14 @@ pub(crate) fn board(raft: &Raft<'_>) -> Board {
 fn message(m: &Message) -> Value {
     let (word, sign, more) = match m.msg_type() {
         T::MsgRequestVote => ("vote?".into(), "?", String::new()),
-        T::MsgRequestVoteResponse if !m.reject => ("yes".into(), "✓", String::new()),
-        T::MsgRequestVoteResponse | T::MsgAppendResponse if m.reject => {
+        T::MsgRequestPreVote => ("pre-vote?".into(), "?", String::new()),
+        T::MsgTimeoutNow => ("campaign!".into(), "!", String::new()),
+        T::MsgRequestVoteResponse | T::MsgRequestPreVoteResponse if !m.reject => {
+            ("yes".into(), "✓", String::new())
+        }
+        T::MsgRequestVoteResponse | T::MsgRequestPreVoteResponse | T::MsgAppendResponse
+            if m.reject =>
+        {
             ("no".into(), "✗", String::new())
         }
         T::MsgAppendResponse => {
@@ -163,7 +185,18 @@ fn general_moves(raft: &Raft<'_>) -> Vec<Offer> {
         (!group.cut.is_empty(), Move::Heal, "heal"),
         (group.start.size == 3, Move::Set(Setting::Nodes(5)), "five nodes"),
     ];
-    possible(raft, moves.into_iter().filter(|one| one.0).map(|(_, next, label)| (next, label)))
+    let mut offers =
+        possible(raft, moves.into_iter().filter(|one| one.0).map(|(_, next, label)| (next, label)));
+    let settings = [
+        (raft.has_stage("3a") && !raft.has_members, "stage 3a", "members"),
+        (raft.has_stage("2x") && !group.start.pre_vote, "prevote", "PreVote"),
+        (raft.has_stage("2x") && !group.start.check_quorum, "checkquorum", "CheckQuorum"),
+    ];
+    // A puzzle has the settings that it needs.
+    let settings =
+        settings.into_iter().filter(|one| one.0 && !group.has_begun && !raft.request.goes_on);
+    offers.extend(settings.map(|(_, text, label)| Offer::new(text, label)));
+    offers
 }
 
 fn node_moves(raft: &Raft<'_>, id: u64) -> Vec<Offer> {
@@ -193,6 +226,9 @@ fn node_moves(raft: &Raft<'_>, id: u64) -> Vec<Offer> {
         at(Action::Compact, "compact log"),
     ];
     offers.extend(possible(raft, disk));
+    if raft.has_members {
+        offers.extend(members::offers(&raft.group, id));
+    }
     offers
 }
 

@@ -5,12 +5,13 @@ use std::rc::Rc;
 
 use raft_suite::harness::messages::Packet;
 use raft_suite::harness::play::group::Group;
-use raft_suite::harness::play::moves::{self, Action, Move};
+use raft_suite::harness::play::moves::{self, Action, Move, Setting};
 use raft_suite::harness::protocol::Role;
-use sim::play::{Board, Cause, Game, Stop};
+use sim::play::{Board, Cause, Game, Request, Stop};
 use story::{Scene, Turn};
 
 use crate::clients::{Attempt, Clients, Wish};
+use crate::members::Order;
 use crate::timers::Timers;
 use crate::witness::Witness;
 use crate::{actions, picture};
@@ -18,6 +19,20 @@ use crate::{actions, picture};
 /// The moves that this crate adds to the engine's. The book has the same table.
 pub(crate) const HELP: &[(&str, &str)] = &[
     ("heal NODE [NODE]", "the links of a node work again, or one link does"),
+    ("prevote", "at the start: a node asks whether it could win before it campaigns (stage 2X)"),
+    (
+        "checkquorum",
+        "at the start: a leader steps down after two heartbeats without a majority of answers (stage 2X)",
+    ),
+    ("stage 3a", "at the start: uses your node of stage 3A, which has the next five moves"),
+    (
+        "add learner NODE [at NODE]",
+        "asks a leader, by default the newest, for a member without a vote; a new node starts",
+    ),
+    ("add voter NODE [at NODE]", "the same for a member that votes at once"),
+    ("promote NODE [at NODE]", "asks it to make a learner a voter"),
+    ("remove NODE [at NODE]", "asks it to remove a member; that node keeps running"),
+    ("transfer NODE [at NODE]", "asks it to hand over the leadership to this voter"),
     ("NAME put VALUE [at NODE]", "this client writes a value, by default at the newest leader"),
     ("NAME get [at NODE]", "it reads the value"),
     ("NAME buy SEAT [at NODE]", "it asks for a seat, which it gets only if the seat is free"),
@@ -52,7 +67,9 @@ pub(crate) struct Raft<'l> {
     pub clients: Clients,
     pub timers: Timers,
     pub witness: Rc<RefCell<Witness>>,
-    goes_on: bool,
+    /// True after `stage 3a`.
+    pub has_members: bool,
+    pub request: &'l Request,
     /// The engine's moves so far.
     made: &'l RefCell<Vec<String>>,
 }
@@ -73,10 +90,10 @@ impl Scene for Raft<'_> {
 }
 
 impl<'l> Raft<'l> {
-    pub fn new(group: Group<'l>, goes_on: bool, made: &'l RefCell<Vec<String>>) -> Self {
+    pub fn new(group: Group<'l>, request: &'l Request, made: &'l RefCell<Vec<String>>) -> Self {
         let (clients, mut timers, witness): (_, Timers, _) = Default::default();
         timers.follow(&group, &Move::Heal, &[].into());
-        Raft { group, clients, timers, witness, goes_on, made }
+        Raft { group, clients, timers, witness, has_members: false, request, made }
     }
 
     /// Returns the running leader with the highest term.
@@ -92,6 +109,9 @@ impl<'l> Raft<'l> {
         {
             let subject = format!("the last answer to {}", last.client());
             return Stop::unless_equal(&subject, expected, &last.answer()).map(|_| Turn::default());
+        }
+        if let ["prevote" | "checkquorum"] | ["stage", "3a"] = *words {
+            return self.set(words[0]);
         }
         match Move::parse(words) {
             Some(next) if self.group.obstacle(&next).is_none() => return Ok(self.plain(&next)),
@@ -112,6 +132,18 @@ impl<'l> Raft<'l> {
         };
         let refuse =
             |why: &str| Stop::wrong(format!("`{}` is not possible: {why}", words.join(" ")));
+        let no_leader = || refuse("there is no leader; elect one with `timeout n1` and `run`");
+        if let [verb @ .., id] = request
+            && let Some((order, id)) = Order::parse(&[&[*name], verb].concat()).zip(moves::node(id))
+        {
+            if !self.has_members {
+                return Err(refuse("the members are fixed; begin the script with `stage 3a`"));
+            }
+            let at = at.or(self.leader()).ok_or_else(no_leader)?;
+            return order
+                .obstacle(&self.group, at, id)
+                .map_or_else(|| Ok(self.order(order, at, id)), |why| Err(refuse(&why)));
+        }
         let last = self.clients.last_of(name);
         let is_waiting = last.is_some_and(Attempt::is_waiting);
         let wish = match *request {
@@ -135,8 +167,7 @@ impl<'l> Raft<'l> {
             return Err(refuse(&format!("this client still waits; first type `{name} give up`")));
         }
         let at = at.or(self.leader());
-        let at =
-            at.ok_or_else(|| refuse("there is no leader; elect one with `timeout n1` and `run`"))?;
+        let at = at.ok_or_else(no_leader)?;
         let next = match wish.data(name) {
             Some(data) => Move::Propose(at, Some(data)),
             None => Move::At(at, Action::Read),
@@ -157,6 +188,72 @@ impl<'l> Raft<'l> {
         }
         turn.sentences.insert(0, asks);
         Ok(turn)
+    }
+
+    /// Returns true if the code of an optional stage, such as `2x`, is written.
+    pub fn has_stage(&self, stage: &str) -> bool {
+        self.request.stage.is_empty() || self.request.stage.split(' ').any(|word| word == stage)
+    }
+
+    /// Makes a setting that the engine has no word for.
+    fn set(&mut self, word: &str) -> Result<Turn, Stop> {
+        if self.group.has_begun {
+            return Err(Stop::wrong(format!("`{word}` must come before all other moves")));
+        }
+        if self.request.walks > 0 {
+            return Err(Stop::wrong(
+                "the search knows no members and no options; remove this line",
+            ));
+        }
+        self.group.start.pre_vote |= word == "prevote";
+        self.group.start.check_quorum |= word == "checkquorum";
+        self.has_members |= word == "stage";
+        let again = if word == "stage" {
+            Setting::Stage(moves::Stage::Snapshots)
+        } else {
+            Setting::Nodes(self.group.start.size)
+        };
+        Ok(self.plain(&Move::Set(again)))
+    }
+
+    fn order(&mut self, order: Order, leader: u64, id: u64) -> Turn {
+        let mut turn = self.begin();
+        let before = actions::Before::of(&self.group, &Move::Cut(leader, None));
+        let is_new = !self.group.nodes.contains_key(&id);
+        let refusal = self.work(&mut turn, |group| {
+            if is_new {
+                group.join(id)?;
+            }
+            Ok(group.order(leader, order.input(id))?)
+        });
+        let witness = self.witness.borrow();
+        // To timers and clients, this is a move in which nothing arrives.
+        self.timers.follow(&self.group, &Move::Heal, &witness.contacts);
+        let answers = self.clients.follow(&self.group, &Move::Heal, None, &[]);
+        if turn.failure.is_none() {
+            turn.sentences =
+                actions::order(&self.group, leader, &order.wish(id), refusal, &before, &witness);
+            turn.sentences.extend(answers.into_iter().take(1));
+        }
+        turn
+    }
+
+    /// Lets the witness see some work on the group. Returns a node's refusal.
+    fn work(
+        &mut self,
+        turn: &mut Turn,
+        work: impl FnOnce(&mut Group<'l>) -> Result<Option<String>, Stop>,
+    ) -> Option<String> {
+        let witness = Rc::clone(&self.witness);
+        let observer = Rc::new(move |group: &Group<'_>, event, packet: &_| {
+            witness.borrow_mut().see(group, event, packet);
+        });
+        let (result, broken) = self.group.observed(observer, self.request.goes_on, work);
+        turn.broken.extend(broken.into_iter().map(Stop::from));
+        result.unwrap_or_else(|stop| {
+            turn.failure = Some(stop);
+            None
+        })
     }
 
     fn begin(&mut self) -> Turn {
@@ -203,16 +300,10 @@ impl<'l> Raft<'l> {
         self.made.borrow_mut().push(next.to_string());
         let before = actions::Before::of(&self.group, next);
         turn.notation = before.packet.as_ref().map(Packet::show).unwrap_or_default();
-        let witness = Rc::clone(&self.witness);
-        let observer = Rc::new(move |group: &Group<'_>, event, packet: &_| {
-            witness.borrow_mut().see(group, event, packet);
-        });
-        let (result, broken) = self.group.make_observed(next, observer, self.goes_on);
-        turn.broken.extend(broken.into_iter().map(Stop::from));
-        let refusal = result.unwrap_or_else(|stop| {
-            turn.failure = Some(stop);
-            None
-        });
+        if let Move::At(id, Action::Heartbeat) = next {
+            self.witness.borrow_mut().tick(*id);
+        }
+        let refusal = self.work(turn, |group| group.make(next));
         let witness = self.witness.borrow();
         self.timers.follow(&self.group, next, &witness.contacts);
         if turn.failure.as_ref().is_some_and(|stop| stop.cause != Cause::Broke) {

@@ -65,6 +65,10 @@ impl Timers {
         });
         for (id, status) in &group.statuses {
             let is_for_heartbeat = status.role == Role::Leader;
+            if !is_for_heartbeat && !group.nodes[id].voters().contains(id) {
+                self.running.remove(id);
+                continue;
+            }
             self.running.entry(*id).or_insert_with(|| {
                 let length =
                     if is_for_heartbeat { HEARTBEAT } else { ELECTION + self.rng.below(ELECTION) };

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use proto::eraftpb::{Message, MessageType};
+use proto::eraftpb::{ConfState, Message, MessageType};
 use raft_suite::harness::messages::Packet;
-use raft_suite::harness::play::group::{Event, Group};
+use raft_suite::harness::play::group::{Event, Group, QUORUM_TICKS};
 use raft_suite::harness::protocol::{Role, Status};
 
 use crate::arrivals::{Arrival, Sentence};
@@ -21,16 +21,30 @@ pub(crate) struct Witness {
     /// The sender, the receiver and the last index of each snapshot that was accepted.
     pub snapshots: Vec<(u64, u64, u64)>,
     /// For the message that is arriving: see [`Arrival`], and the length of `sent` before it.
-    arriving: Option<(Status, Vec<Option<u64>>, usize)>,
+    arriving: Option<(Status, ConfState, Vec<Option<u64>>, usize)>,
     /// The voters whose yes and whose no has reached a candidate in time, by candidate and term, over
     /// all moves.
     votes: BTreeMap<(u64, u64), [BTreeSet<u64>; 2]>,
+    /// For each pair of nodes, the heartbeats that the first has sent since it heard from the second.
+    silences: BTreeMap<(u64, u64), u64>,
 }
 
 impl Witness {
     /// Forgets the last move.
     pub fn begin(&mut self) {
-        *self = Witness { votes: std::mem::take(&mut self.votes), ..Witness::default() };
+        let (votes, silences) =
+            (std::mem::take(&mut self.votes), std::mem::take(&mut self.silences));
+        *self = Witness { votes, silences, ..Witness::default() };
+    }
+
+    /// Counts a heartbeat of this node.
+    pub fn tick(&mut self, id: u64) {
+        self.silences.range_mut((id, 0)..(id + 1, 0)).for_each(|(_, silence)| *silence += 1);
+    }
+
+    /// Returns true if a node has heard from another one since the last check of its quorum.
+    pub fn has_heard(&self, id: u64, from: u64) -> bool {
+        self.silences.get(&(id, from)).is_some_and(|silence| *silence <= QUORUM_TICKS)
     }
 
     pub fn see(&mut self, group: &Group<'_>, event: Event, packet: &Packet) {
@@ -42,7 +56,8 @@ impl Witness {
                 let log = group.nodes[&m.to].disk.written();
                 let places = [m.index].into_iter().chain(m.entries.iter().map(|entry| entry.index));
                 let terms = places.map(|index| log.term(index)).collect();
-                self.arriving = Some((group.statuses[&m.to].clone(), terms, self.sent.len()));
+                self.arriving =
+                    Some((group.statuses[&m.to].clone(), log.conf.clone(), terms, self.sent.len()));
                 self.ended.push((m.clone(), None));
             }
             Event::Handled => self.handled(group, m),
@@ -50,13 +65,18 @@ impl Witness {
     }
 
     fn handled(&mut self, group: &Group<'_>, m: &Message) {
-        let Some((before, terms, sent)) = self.arriving.take() else { return };
+        let Some((before, conf, terms, sent)) = self.arriving.take() else { return };
         let after = &group.statuses[&m.to];
         let votes =
             self.votes.entry((m.to, before.term)).or_insert_with(|| [[m.to].into(), [].into()]);
         let is_current = m.term == after.term;
         match m.msg_type() {
-            MessageType::MsgRequestVoteResponse if m.term == before.term => {
+            MessageType::MsgAppendResponse | MessageType::MsgHeartbeatResponse if is_current => {
+                self.silences.insert((m.to, m.from), 0);
+            }
+            MessageType::MsgRequestVoteResponse
+                if m.term == before.term && conf.voters.contains(&m.from) =>
+            {
                 votes[usize::from(m.reject)].insert(m.from);
             }
             MessageType::MsgRequestVote if is_current && after.vote == m.from => {
@@ -72,7 +92,8 @@ impl Witness {
             place.filter(|place| (before.committed + 1..=after.committed).contains(&place.index));
         self.snapshots.extend(place.map(|place| (m.from, m.to, place.index)));
         let (sent, votes) = (&self.sent[sent..], &*votes);
-        self.sentences
-            .extend(Arrival { group, m, before: &before, after, terms, sent, votes }.tell());
+        self.sentences.extend(
+            Arrival { group, m, before: &before, conf: &conf, after, terms, sent, votes }.tell(),
+        );
     }
 }

@@ -110,7 +110,10 @@ impl Group<'_> {
             let in_log = knowing.find_map(|(id, _)| self.nodes[id].disk.written().entry(index));
             self.monitors.commits.entry(index).or(in_log)
         };
-        let entry = (1..=last).rev().filter_map(committed).find(|entry| !entry.data.is_empty());
+        let entry = (1..=last)
+            .rev()
+            .filter_map(committed)
+            .find(|entry| entry.entry_type == 0 && !entry.data.is_empty());
         entry.map_or("nothing".into(), |entry| String::from_utf8_lossy(&entry.data).into())
     }
 

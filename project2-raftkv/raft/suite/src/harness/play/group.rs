@@ -16,6 +16,9 @@ use crate::harness::world::{Lab, Node, Setup};
 /// The maximum number of messages in any `run`. They take less time than the limit of one move.
 const DELIVERIES: usize = 20_000;
 
+/// With CheckQuorum, a leader counts its followers at every second heartbeat.
+pub const QUORUM_TICKS: u64 = 2;
+
 /// The settings of a group.
 #[derive(Clone)]
 pub struct Start {
@@ -23,6 +26,8 @@ pub struct Start {
     pub stage: Stage,
     logs: BTreeMap<u64, Vec<u64>>,
     large_appends: bool,
+    pub pre_vote: bool,
+    pub check_quorum: bool,
 }
 
 /// A message in flight.
@@ -93,6 +98,20 @@ pub struct Group<'l> {
     goes_on: bool,
 }
 
+impl Start {
+    fn setup(&self, id: u64) -> Setup {
+        Setup::new(id, self.size).with(|config| {
+            (config.pre_vote, config.check_quorum) = (self.pre_vote, self.check_quorum);
+            if !self.large_appends {
+                config.max_size_per_msg = 1;
+            }
+            if self.check_quorum {
+                config.election_tick = QUORUM_TICKS;
+            }
+        })
+    }
+}
+
 impl Flight {
     pub fn kind(&self) -> Option<Kind> {
         Kind::of(self.packet.kind())
@@ -110,7 +129,8 @@ impl Flight {
 impl<'l> Group<'l> {
     /// Starts three new nodes.
     pub fn new(lab: &'l Lab<'l>, stage: Stage) -> Outcome<Self> {
-        Self::with(lab, Start { size: 3, stage, logs: BTreeMap::new(), large_appends: false })
+        let (logs, large_appends, pre_vote, check_quorum) = Default::default();
+        Self::with(lab, Start { size: 3, stage, logs, large_appends, pre_vote, check_quorum })
     }
 
     fn with(lab: &'l Lab<'l>, start: Start) -> Outcome<Self> {
@@ -125,11 +145,7 @@ impl<'l> Group<'l> {
         for id in 1..=start.size {
             let log = (1..).zip(start.logs.get(&id).into_iter().flatten());
             let log = log.map(|(index, term)| entry(index, *term, b"")).collect();
-            let mut setup = Setup::new(id, start.size).term(term).entries(log);
-            if !start.large_appends {
-                setup.config.max_size_per_msg = 1;
-            }
-            nodes.insert(id, lab.node(setup)?);
+            nodes.insert(id, lab.node(start.setup(id).term(term).entries(log))?);
         }
         let mut group = Group {
             lab,
@@ -154,7 +170,7 @@ impl<'l> Group<'l> {
     /// Returns the reason why a move is not possible now.
     pub fn obstacle(&self, next: &Move) -> Option<String> {
         if let Some(id) = next.nodes().iter().find(|id| !self.nodes.contains_key(id)) {
-            return Some(format!("there is no n{id}; the nodes are n1 to n{}", self.start.size));
+            return Some(format!("there is no n{id}; the nodes are n1 to n{}", self.nodes.len()));
         }
         match next {
             Move::Set(_) if self.has_begun => Some("it must come before all other moves".into()),
@@ -266,16 +282,25 @@ impl<'l> Group<'l> {
         Ok(None)
     }
 
-    /// Works like [`Group::make`], but finishes an event that breaks rules, and returns those too.
-    pub fn make_observed(
+    /// Calls `work`, which finishes an event that breaks rules, and returns those too.
+    pub fn observed<T>(
         &mut self,
-        next: &Move,
         observer: Observer,
         goes_on: bool,
-    ) -> (Result<Option<String>, Stop>, Vec<Failure>) {
+        work: impl FnOnce(&mut Self) -> T,
+    ) -> (T, Vec<Failure>) {
         (self.observer, self.goes_on) = (Some(observer), goes_on);
         self.lab.objections.replace(Some(Vec::new()));
-        (self.make(next), self.lab.objections.take().unwrap_or_default())
+        (work(self), self.lab.objections.take().unwrap_or_default())
+    }
+
+    /// Starts a node that is not a member. It knows the first members, and learns the rest from the log.
+    pub fn join(&mut self, id: u64) -> Outcome {
+        let node = self.lab.node(self.start.setup(id))?;
+        self.monitors.join(&node)?;
+        self.nodes.insert(id, node);
+        self.driver(id);
+        self.settle(id)
     }
 
     fn observe(&self, event: Event, packet: &Packet) {
@@ -390,7 +415,8 @@ impl<'l> Group<'l> {
         }
     }
 
-    fn order(&mut self, id: u64, input: Input) -> Outcome<Option<String>> {
+    /// Gives a running node an input. Returns its refusal.
+    pub fn order(&mut self, id: u64, input: Input) -> Outcome<Option<String>> {
         let answer = self.node(id).order(input)?;
         self.settle(id)?;
         Ok(answer.err())
@@ -435,7 +461,18 @@ impl<'l> Group<'l> {
         let Some(write) = self.driver(id).writes.pop_front() else { return Ok(()) };
         let packets = self.node(id).persisted(write.number)?;
         self.post(id, packets)?;
-        write.applies.map_or(Ok(()), |index| self.node(id).applied(index))
+        let Some(index) = write.applies else { return Ok(()) };
+        if !self.nodes[&id].has_change(index) {
+            return self.node(id).applied(index);
+        }
+        // All commits so far need a majority of the members before the change.
+        let (when, status) = (self.lab.when(), self.node(id).status()?);
+        self.lab.judge(self.monitors.on_rest(when, &self.nodes, id, &status))?;
+        self.node(id).applied(index)?;
+        // A new member can only use a snapshot that lists it.
+        let data = format!("state at {index}").into_bytes();
+        let _ = self.node(id).order(Input::MakeSnapshot(index, data.into()))?;
+        self.lab.judge(self.monitors.on_applied(when, &self.nodes[&id]))
     }
 
     fn post(&mut self, id: u64, packets: Vec<Packet>) -> Outcome {

@@ -110,7 +110,10 @@ words!(Action: Timeout "timeout", Heartbeat "heartbeat", Read "read", Compact "c
 impl Kind {
     pub fn of(message: MessageType) -> Option<Self> {
         Some(match message {
-            MessageType::MsgRequestVote | MessageType::MsgRequestVoteResponse => Kind::Vote,
+            MessageType::MsgRequestVote
+            | MessageType::MsgRequestVoteResponse
+            | MessageType::MsgRequestPreVote
+            | MessageType::MsgRequestPreVoteResponse => Kind::Vote,
             MessageType::MsgAppend | MessageType::MsgAppendResponse => Kind::Append,
             MessageType::MsgHeartbeat | MessageType::MsgHeartbeatResponse => Kind::Heartbeat,
             MessageType::MsgSnapshot => Kind::Snapshot,

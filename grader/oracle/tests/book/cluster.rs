@@ -1,0 +1,115 @@
+//! Tests the cluster of `cargo grade play`: random walks, its limits, and its memory.
+
+use serde_json::Value;
+use sim::play::{Cause, Played, Request};
+use sim::rng::Rng;
+
+use crate::scripts::{play, walks};
+
+fn numbers(text: &str) -> Vec<u64> {
+    text.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok()).collect()
+}
+
+fn role(played: &Played, region: u64, store: u64) -> &str {
+    let regions = played.board.picture["regions"].as_array().unwrap();
+    let peers = &regions.iter().find(|one| one["id"] == region).unwrap()["peers"];
+    peers[usize::try_from(store).unwrap() - 1]["role"].as_str().unwrap()
+}
+
+/// Checks the first claim of each sentence against the picture.
+fn check(played: &Played) {
+    assert_eq!(played.stop, None, "{played}");
+    let caption = played.board.picture["caption"].as_array().unwrap();
+    assert!(played.steps.last().unwrap().said.ends_with('.'), "{played}");
+    for sentence in caption.iter().filter_map(Value::as_str) {
+        let (words, ids): (Vec<&str>, _) = (sentence.split(' ').collect(), numbers(sentence));
+        let holds = match words[1..] {
+            ["now", "leads", ..] => role(played, ids[1], ids[0]) == "leader",
+            ["moves", "from", _, "to", ..] => {
+                !["none", "tombstone"].contains(&role(played, ids[0], ids[2]))
+            }
+            ["gets", "the", "data", ..] => {
+                !["none", "empty", "missing"].contains(&role(played, ids[1], ids[0]))
+            }
+            _ => true,
+        };
+        assert!(holds, "`{sentence}` is not true in\n{played}");
+    }
+}
+
+#[test]
+fn random_moves_raise_no_alarm_and_lose_no_key() {
+    for seed in 0..walks(25) {
+        let mut rng = Rng::fork(seed, "walk");
+        let mut script = (*rng.pick(&[
+            "stores 4\nload 9\n",
+            "stores 4\nstage 3b\nload 9\n",
+            "stores 5\nput a 1\nsplit m\n",
+        ]))
+        .to_owned();
+        let mut played = play(&script);
+        for _ in 0..8 {
+            let all: Vec<&String> = played.board.possible().collect();
+            // Each verb is as likely as the others, however many moves it has.
+            let mut verbs: Vec<_> = all.iter().map(|text| text.split(' ').next()).collect();
+            verbs.sort_unstable();
+            verbs.dedup();
+            let verb = *rng.pick(&verbs);
+            let liked: Vec<_> =
+                all.into_iter().filter(|text| text.split(' ').next() == verb).collect();
+            script = format!("{script}{}\n", rng.pick(&liked));
+            played = play(&script);
+            check(&played);
+        }
+        let is_repair = |text: &&String| {
+            ["heal", "restart", "release"].iter().any(|verb| text.starts_with(verb))
+        };
+        script.extend(played.board.possible().filter(is_repair).map(|text| format!("{text}\n")));
+        let played = play(&(script + "wait 1\ncheck"));
+        check(&played);
+        assert!(played.steps.last().unwrap().said.contains("reads back all"), "{played}");
+    }
+}
+
+#[test]
+fn the_memory_gives_the_answers_of_a_new_world() {
+    let opening = "stores 4\nload 5\nsplit m\n";
+    for rest in [
+        "crash s1\nschedule 6\nshow\ncheck",
+        "",
+        "crash s1",
+        "move a s1 s4\nlead a s9",
+        "move a s1 s4\nget a10",
+    ] {
+        let script = format!("{opening}{rest}");
+        let new = multiraft_game::play(&Request::new(&script), &mut ());
+        assert_eq!(serde_json::json!(play(&script)), serde_json::json!(new), "{script}");
+    }
+}
+
+#[test]
+fn a_move_that_reaches_a_limit_says_so() {
+    for (moves, part) in [
+        ("hold s4 snapshots\nmove a s1 s4", "still waits at this step: add a learner on s4"),
+        (
+            "stage 3b\nhold s4 snapshots\nmove a s1 s4",
+            "still waits at this step: add a learner on s4",
+        ),
+        ("crash s1\ncrash s2\ncrash s3\nget a", "gives up after 3 seconds"),
+        ("put a 1\nhold s1\nhold s2\nhold s3\nput a 2", "cannot know"),
+    ] {
+        let played = play(&format!("stores 4\n{moves}"));
+        assert!(played.board.picture["caption"].to_string().contains(part), "{played}");
+    }
+    for (moves, part) in [
+        ("load 100\n".repeat(4) + "load 1", "at most 400 keys"),
+        (
+            "crash s1\ncrash s2\ncrash s3\n".to_owned() + &"wait 10\n".repeat(31),
+            "after 300 seconds",
+        ),
+        ("add store\n".repeat(4), "at most 6 stores"),
+    ] {
+        let stop = play(&format!("stores 3\n{moves}")).stop.unwrap();
+        assert!(stop.cause == Cause::Wrong && stop.what.contains(part), "{stop}");
+    }
+}
