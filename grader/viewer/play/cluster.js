@@ -21,6 +21,11 @@ function rangeOf({ start, end }) {
   return start || end ? `${start}…${end}` : "all keys";
 }
 
+/** @param {Region} region */
+function wordsOf({ start, end }) {
+  return `all keys${start && ` from ${start} on`}${start && end && ","}${end && ` before ${end}`}`;
+}
+
 /** @param {[number, number]} epoch */
 function epochOf([conf, version]) {
   return `v${version} c${conf}`;
@@ -29,7 +34,7 @@ function epochOf([conf, version]) {
 /** @param {Region} region */
 function logsOf({ peers }) {
   const nodes = peers.flatMap(({ role, log }, at) => (log ? [{ id: at + 1, role, log }] : []));
-  return drawLogs(nodes, 300, false, "s")[0];
+  return drawLogs(nodes, 310, false, "s")[0];
 }
 
 /**
@@ -51,7 +56,7 @@ export function drawCluster({ regions, stores, plans }, thing, width) {
   regions.forEach((region, place) => {
     const { id, epoch, keys, peers, known, moves } = region;
     const [column, colour] = [place + 2, `var(--c${(id % 7) + 1})`];
-    const text = `Region ${id} has ${rangeOf(region)}, with ${keys} written. Its range has version ${epoch[1]}, and its members ${epoch[0]}.`;
+    const text = `Region ${id}: ${wordsOf(region)}. It holds ${keys} ${keys === 1 ? "key" : "keys"}. Its epoch is ${epochOf(epoch)}.`;
     const header = thing(`region ${id}`, "region", [{ text, picture: () => logsOf(region), moves }], make("b", {}, `r${id}`), span("range", rangeOf(region)));
     header.style.setProperty("--term", colour);
     put(header, `1 / ${column}`);
@@ -69,7 +74,7 @@ export function drawCluster({ regions, stores, plans }, thing, width) {
     if (!known || regions[place - 1]?.known?.id === known.id) return;
     const count = regions.slice(place).findIndex((other) => other.known?.id !== known.id);
     const isOld = regions.some((other) => other.known?.id === known.id && other.known.isOld);
-    const entry = span(`known ${isOld ? "old" : ""}`, `${isOld ? "old: " : ""}r${known.id} v${known.version}`, span("word", " at"), ` s${known.store}`);
+    const entry = span(`known ${isOld ? "old" : ""}`, span("word", isOld ? "old:" : ""), `r${known.id} v${known.version}`, span("word", " at"), ` s${known.store}`);
     put(entry, `${last} / ${column} / auto / ${count < 0 ? -1 : column + count}`);
   });
   const signs = new Map(regions.flatMap(({ peers }) => peers.map(({ role, snapshotFrom }) => (snapshotFrom ? ["⇣", "snapshot on its way"] : PEERS.get(role)))).flatMap((pair) => (pair ? [[pair[0], pair[1]]] : [])));

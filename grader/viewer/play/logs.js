@@ -21,7 +21,7 @@ const OUTCOMES = new Map([
 export function drawLogs(nodes, width, hasRequests, letter = "n") {
   const cells = nodes.flatMap(({ log }) => log);
   const last = Math.max(0, ...cells.map(({ index }) => index));
-  const narrowest = cells.some(({ value }) => value.length > 2) ? 46 : 26;
+  const narrowest = cells.some(({ value, term }) => value.length > 2 || term === 0) ? 46 : 26;
   const columns = Math.max(2, Math.min(Math.max(last, width < 300 ? 3 : 5), letter === "n" ? 16 : 8, Math.floor((width - 44) / narrowest)));
   const indexes = Array.from({ length: columns }, (_, at) => Math.max(last - columns, 0) + at + 1);
   const head = make("tr", {}, make("th", { scope: "col" }, "Logs"), ...indexes.map((index) => make("th", { scope: "col" }, String(index))));

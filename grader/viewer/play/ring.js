@@ -51,7 +51,7 @@ export function drawRing(ring, picture, thing, earlier) {
     const disk = held === null ? "" : `disk held${held > 0 ? ` (${held})` : ""}`;
     const text = [`n${id}: ${role} in term ${term}`, vote > 0 && `has voted for n${vote}`, members && `its members: ${members}`, disk].filter(Boolean).join(", ");
     const face = span("face", make("b", {}, nodeName(node)), span("term", `term ${term}`));
-    const drawn = thing(`node ${id}`, `node ${role} ${id === 1 ? "top" : ""}`, [{ text, moves }], face, span("role", role, members ? ` · ${members}` : "", disk && make("b", {}, ` ‖ ${disk}`)));
+    const drawn = thing(`node ${id}`, `node ${role} ${id === 1 ? "top" : ""}`, [{ text, moves }], face, span("role", members ? span("word", `${role} · `) : role, members ?? "", disk && make("b", {}, ` ‖ ${disk}`)));
     drawn.classList.add(place(id).x < width / 4 ? "west" : place(id).x > (3 * width) / 4 ? "east" : "middle");
     drawn.style.setProperty("--left", `${timer ?? 0}%`);
     Object.assign(ring.appendChild(drawn).style, position(place(id)));

@@ -70,7 +70,7 @@ pub(crate) enum Move<'m> {
     Get(&'m str),
     Load(usize),
     Check,
-    Order(RegionView, Order),
+    Order(Box<RegionView>, Order),
     AddStore,
     Crash(NodeId),
     Restart(NodeId),
@@ -148,7 +148,7 @@ impl Game<'_, '_> {
         };
         let store =
             |word| store_id(word).filter(|id| (1..=self.count).contains(id)).ok_or_else(unknown);
-        let region = |word| self.region(word).ok_or_else(unknown);
+        let region = |word| self.region(word).map(Box::new).ok_or_else(unknown);
         let number = |word: &str, most| {
             word.parse().ok().filter(|number: &u64| (1..=most).contains(number)).ok_or_else(unknown)
         };
@@ -165,7 +165,7 @@ impl Game<'_, '_> {
                     .into_iter()
                     .rfind(|view| stores::has(view, key))
                     .cloned();
-                Move::Order(found.ok_or_else(unknown)?, Order::Split(key.into()))
+                Move::Order(found.ok_or_else(unknown)?.into(), Order::Split(key.into()))
             }
             ["move", name, from, to] | ["move", name, "from", from, "to", to] => {
                 Move::Order(region(name)?, Order::Move(store(from)?, store(to)?))

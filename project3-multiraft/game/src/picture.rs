@@ -2,7 +2,6 @@
 //!
 //! `grader/viewer/play/types.js` has the same types.
 
-use multiraft_suite::harness::store::pd::boundary;
 use serde_json::{Value, json};
 use sim::cluster::protocol::{NodeId, RegionView, Role};
 use sim::cluster::setup::MS;
@@ -93,7 +92,7 @@ pub(crate) fn board(game: &Game<'_, '_>) -> Board {
             words.join(", ")
         );
         region_rows.push(Row::new(text, "", texts(&moves)));
-        let key = boundary(start.as_bytes());
+        let key = view.range.clone().unwrap_or_default().0;
         let known = hub.map.iter().find(|(known, _)| {
             known.start_key[..] <= key[..]
                 && (known.end_key.is_empty() || key[..] < known.end_key[..])

@@ -125,7 +125,7 @@ impl Scene for Game<'_, '_> {
             }
             ["stage", "3b"] if self.moves.0 == 1 => self.moves.1 += 1,
             ["expect", ref claim @ ..] => {
-                self.expect(claim).ok_or_else(|| Stop::unknown(words, HELP))?.map(drop)?
+                self.expect(claim).ok_or_else(|| Stop::unknown(words, HELP))?.map(drop)?;
             }
             _ => {
                 let next = self.parse(words)?;
@@ -135,7 +135,7 @@ impl Scene for Game<'_, '_> {
                 match caught(|| self.act(next)) {
                     Ok(said) => {
                         turn.sentences =
-                            changes::tell(said, &before, &State::of(self), &self.planned)
+                            changes::tell(said, &before, &State::of(self), &self.planned);
                     }
                     Err(failure) => turn.failure = Some(failure.into()),
                 }

@@ -117,7 +117,7 @@ fn each_puzzle_gets_two_stars_by_clicks() {
             let script = read(&format!("grader/live/solutions/{name}-harm.play"));
             script
                 .lines()
-                .filter(|line| !puzzle["opening"].as_str().is_some_and(|text| text.trim() == *line))
+                .filter(|line| puzzle["opening"].as_str().is_none_or(|text| text.trim() != *line))
                 .for_each(|line| page.make(line));
             assert!(page.text(".goal").starts_with("★★ Solved"), "{name}");
             page.says("Harm: ");
