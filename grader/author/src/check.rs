@@ -196,9 +196,11 @@ impl Checker<'_> {
 
     fn stage(&mut self, stage: &Stage) {
         let at_stage = self.at("id", &stage.id);
+        // A starter keeps the stages of earlier hand-outs without their points.
+        let is_starter = self.workspace.root.join(grader::model::base::BASE).exists();
         for (empty, what) in [
             (stage.title.is_empty(), "title"),
-            (stage.points == 0 && !stage.extra, "points"),
+            (stage.points == 0 && !stage.extra && !is_starter, "points"),
             (stage.holes.is_empty(), "holes"),
             (stage.tests.is_empty(), "tests"),
         ] {

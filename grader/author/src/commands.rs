@@ -93,7 +93,7 @@ fn handout(args: Handout, app: &App) -> Result<ExitCode> {
     let missing = scope.missing(&course)?;
     if !missing.is_empty() {
         say(&format!(
-            "note: {} {} left out and not solved. Tests that need this code fail until you add its source; --checkpoint adds it.\n",
+            "note: {} {} neither graded nor solved. Students need their own code of an earlier hand-out, or a --checkpoint.\n",
             missing.join(", "),
             if missing.len() == 1 { "is" } else { "are" }
         ));

@@ -14,7 +14,8 @@
 //!
 //! A [`Scope`] makes smaller starters: with fewer stages, or as a *checkpoint*, whose earlier
 //! stages are already solved. A checkpoint keeps the markers in its solved sources, so that
-//! `grade solution` can find the solutions.
+//! `grade solution` can find the solutions. The stages before the graded ones stay in the course
+//! without points, and run only on request.
 //!
 //! The last check does not rely on the cutting. It takes the lines between the markers as plain
 //! text, and searches the whole result for each of them. A line that also appears outside of
@@ -113,15 +114,18 @@ impl Scope {
     /// # Errors
     /// A name matches no stage.
     pub fn missing<'a>(&self, course: &'a Course) -> Result<Vec<&'a str>> {
-        let graded: BTreeSet<&str> = self.graded(course)?.iter().map(|s| s.id.as_str()).collect();
-        let solved = self.solved(course)?.len();
-        let last = course.stages.iter().rposition(|s| graded.contains(s.id.as_str())).unwrap_or(0);
-        let before = course.stages.iter().take(last).skip(solved);
-        Ok(before
-            .filter(|s| !s.extra)
-            .map(|s| s.id.as_str())
-            .filter(|id| !graded.contains(id))
-            .collect())
+        let solved = self.solved(course)?;
+        let open = |s: &&Stage| !s.extra && solved.iter().all(|solved| solved.id != s.id);
+        Ok(self.earlier(course)?.into_iter().filter(open).map(|s| s.id.as_str()).collect())
+    }
+
+    /// The stages that are not graded, but that a student has met before the last graded one.
+    fn earlier<'a>(&self, course: &'a Course) -> Result<Vec<&'a Stage>> {
+        let graded = self.graded(course)?;
+        // Extra credit stands at the end of the course, so its id tells its place.
+        let last = graded.iter().map(|stage| &stage.id).max();
+        let is_earlier = |s: &&Stage| Some(&s.id) < last && graded.iter().all(|g| g.id != s.id);
+        Ok(course.select(&[])?.into_iter().filter(is_earlier).collect())
     }
 }
 
@@ -194,7 +198,7 @@ fn make(workspace: &Workspace, course: &Course, scope: &Scope, guided: bool) -> 
     }
     leave_out_ungraded_projects(&mut files, folders.values().map(String::as_str))?;
     leave_out_unused_dependencies(&mut files)?;
-    let course = keep_stages(&mut files, course, &scope.graded(course)?)?;
+    let course = keep_stages(&mut files, course, scope)?;
     trim_summary(&mut files)?;
     files.insert("README.md".into(), readme(&course, is_on_track).into());
     files.insert("AGENTS.md".into(), agents_file(scope.assistant).into());
@@ -326,19 +330,26 @@ fn settle_lock(workspace: &Workspace, files: &mut Files) -> Result<()> {
     Ok(())
 }
 
-/// Removes all other stages from the course file. Their code stays as it is.
-fn keep_stages(files: &mut Files, course: &Course, keep: &[&Stage]) -> Result<Course> {
-    if keep.len() == course.select(&[])?.len() {
+/// Removes the later stages from the course file, and the points of the earlier ones. Their code stays
+/// as it is. Returns the graded stages.
+fn keep_stages(files: &mut Files, course: &Course, scope: &Scope) -> Result<Course> {
+    let (graded, earlier) = (scope.graded(course)?, scope.earlier(course)?);
+    if graded.len() == course.select(&[])?.len() {
         return Ok(course.clone());
     }
     let mut text: DocumentMut = tree::text(files, COURSE)?.parse().context("course.toml")?;
     if let Some(stages) = text.get_mut("stage").and_then(Item::as_array_of_tables_mut) {
-        let id = |stage: &Table| stage.get("id").and_then(Item::as_str).map(str::to_owned);
-        stages.retain(|stage| id(stage).is_some_and(|id| keep.iter().any(|s| s.id == id)));
+        let is_in = |stage: &Table, list: &[&Stage]| {
+            list.iter().any(|s| stage.get("id").and_then(Item::as_str) == Some(&s.id))
+        };
+        stages.retain(|stage| is_in(stage, &graded) || is_in(stage, &earlier));
+        for stage in stages.iter_mut().filter(|stage| is_in(stage, &earlier)) {
+            stage["points"] = toml_edit::value(0);
+            stage.remove("extra");
+        }
     }
     files.insert(COURSE.into(), text.to_string().into());
-    let stages = keep.iter().map(|stage| (*stage).clone()).collect();
-    Ok(Course { stages, ..course.clone() })
+    Ok(Course { stages: graded.into_iter().cloned().collect(), ..course.clone() })
 }
 
 fn agents_file(assistant: Assistant) -> &'static str {

@@ -268,6 +268,9 @@ pub struct Upgrade {
     /// DIR is a checkpoint: take its solutions instead of yours, and keep yours in old-code
     #[arg(long)]
     checkpoint: bool,
+    /// Grade first, and keep your own code in each crate that passes the checkpoint's stages
+    #[arg(long, requires = "checkpoint")]
+    keep_passing: bool,
     /// Change from "Raft from a blank file" to Raft's holes; your own Raft stays in its folder
     #[arg(long)]
     leave_track: bool,
@@ -275,11 +278,12 @@ pub struct Upgrade {
 
 impl Upgrade {
     pub(super) fn run(self, app: &App) -> Result<ExitCode> {
-        let choices =
-            upgrade::Choices { checkpoint: self.checkpoint, leave_track: self.leave_track };
+        let Upgrade { checkpoint, keep_passing, leave_track, .. } = self;
+        let choices = upgrade::Choices { checkpoint, keep_passing, leave_track };
+        let work = if keep_passing { "grading and merging" } else { "merging" };
         let dir = app.here.join(&self.dir);
         let (mut plan, notes) =
-            app.during("merging", || upgrade::plan_with(&app.workspace, &dir, choices))?;
+            app.during(work, || upgrade::plan_with(&app.workspace, &dir, choices))?;
         say(&(upgrade::render(&plan) + &notes));
         if self.dry_run {
             say("Nothing was changed: this was a dry run.\n");

@@ -63,7 +63,7 @@ pub struct Stage {
     pub suite: String,
     /// The name of the judge's binary, in the package of the suite.
     pub judge: String,
-    /// The points that the stage is worth. A warm-up has 0.
+    /// The points that the stage is worth. A warm-up has 0, and so has a stage of an earlier hand-out.
     pub points: u32,
     /// True if the stage is extra credit. Its points do not count towards the 100 points of the
     /// course, and students can skip it. A warm-up is extra credit, too.
@@ -190,7 +190,9 @@ impl Course {
         let mut found = find(&|id| id == typed);
         if found.is_empty() && !typed.is_empty() {
             found = find(&|id| id.starts_with(&typed));
-            found.retain(|&at| !self.stages[at].is_on_request());
+            let is_usual = |at: &usize| !self.stages[*at].is_on_request();
+            let has_usual = found.iter().any(is_usual);
+            found.retain(|at| is_usual(at) || !has_usual && self.stages[*at].is_earlier());
         }
         if found.is_empty() {
             let ids: Vec<&str> = self.stages.iter().map(|s| s.id.as_str()).collect();
@@ -282,10 +284,16 @@ impl Stage {
         }
     }
 
-    /// Returns true if the stage runs only when it is named. It has no hole whose call would show
-    /// that a student has not started it.
+    /// Returns true if the stage runs only when it is named. It belongs to an earlier hand-out, or it
+    /// has no hole whose call would show that a student has not started it.
     pub fn is_on_request(&self) -> bool {
-        self.extra && self.points == 0 && self.holes.is_empty() && !self.tests.is_empty()
+        self.is_earlier()
+            || self.extra && self.points == 0 && self.holes.is_empty() && !self.tests.is_empty()
+    }
+
+    /// Returns true if a starter has the stage only so that students can still run it.
+    pub(crate) fn is_earlier(&self) -> bool {
+        self.points == 0 && !self.extra
     }
 
     /// The sum of the weights of all tests.

@@ -155,7 +155,8 @@ impl Holes {
     /// started it.
     pub fn next<'a>(&self, course: &'a Course) -> Option<(&'a Stage, &'a Hole)> {
         let open = |hole: &Hole| self.state(&hole.id) == State::Unwritten;
-        let left_out = |stage: &Stage| stage.points == 0 && stage.holes.iter().all(open);
+        let left_out =
+            |stage: &Stage| stage.is_earlier() || stage.points == 0 && stage.holes.iter().all(open);
         course.holes().find(|(stage, hole)| open(hole) && !left_out(stage))
     }
 

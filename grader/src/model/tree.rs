@@ -44,6 +44,7 @@ const AUTHORS_ONLY: &[&str] = &[
     "docs/src/sandbox.md",
     "docs/src/semester.md",
     "docs/src/similarity.md",
+    "docs/src/weeks.md",
     "grader/class",
     "grader/interop",
     "grader/live",

@@ -78,3 +78,45 @@ fn the_work_passes_after_a_checkpoint_and_after_the_next_upgrade() {
         course.grade(&[]).ends(0).says("10.0/10");
     }
 }
+
+#[test]
+fn a_checkpoint_can_leave_the_code_that_passes() {
+    const LIB: &str = "kv/src/lib.rs";
+    let (reference, dir) = (Course::toy("keep-course"), scratch().join("keep-handout"));
+    let _ = std::fs::remove_dir_all(&dir);
+    let dir = dir.to_str().unwrap();
+    reference.grade(&["handout", dir, "--checkpoint", "2"]).ends(0);
+    let (course, keep) =
+        (Course::toy_starter("keep"), ["upgrade", dir, "--checkpoint", "--keep-passing"]);
+    let own = |get: &str| {
+        let text = reference.read(LIB).replace("stored_under_this_key.cloned()", get);
+        text.lines()
+            .filter(|line| !line.contains(" SOLUTION"))
+            .flat_map(|line| [line, "\n"])
+            .collect::<String>()
+    };
+    let right = own("stored_under_this_key.map(ToOwned::to_owned)");
+    course.write(LIB, &right);
+    // The second upgrade must not take the first one's record for solutions of the course.
+    for _ in 0..2 {
+        course.grade(&keep).ends(0).says("kv/src/ passes, and stays").omits("old-code");
+        assert_eq!(course.read(LIB), right);
+        assert!(!course.read("grader/base.json").contains("stored_under_this_key"));
+    }
+    course.write(LIB, &own("stored_under_this_key.and(None)"));
+    course.grade(&keep).ends(0).says("old-code").omits("and stays");
+    course.grade(&[]).ends(0).says("10.0/10");
+}
+
+#[test]
+fn only_the_stages_before_a_handout_stay_in_it() {
+    let (reference, _) = &trees().holes;
+    let course = reference.course().unwrap();
+    let scope = Scope { stages: vec!["3".into()], ..Scope::default() };
+    let staged = written("staged", &starter(reference, &course, &scope).unwrap());
+    staged.grade(&["list", "0", "2", "2x"]).ends(0).says("stage 2AA").says("stage 0");
+    staged.grade(&["list"]).ends(0).says("stage 3A").omits("stage 2");
+    staged.grade(&["list", "4"]).ends(2);
+    let scope = Scope { stages: vec!["2".into()], ..Scope::default() };
+    assert_eq!(scope.missing(&course).unwrap(), ["1"]);
+}

@@ -19,12 +19,20 @@ fn handed_out(course: &Course, name: &str, arguments: &[&str]) -> (Course, Strin
 fn a_starter_can_have_some_stages_only() {
     let course = Course::toy("stages");
     let (starter, said) = handed_out(&course, "stages-2", &["--stages", "2"]);
-    assert!(said.contains("note: 1 is left out and not solved."), "{said}");
-    assert!(!starter.read(COURSE).contains("1.put"), "stage 1 is in the course");
+    assert!(said.contains("note: 1 is neither graded nor solved."), "{said}");
+    starter.grade(&[]).ends(1).says("0/4").omits("A map");
+    starter.grade(&["hint"]).ends(0).says("2.scan");
     // The code of the other stages is cut too, so a smaller starter reveals nothing.
     assert!(starter.read(LIB).contains("hole(\"1.get\""));
     starter.grade(&["list"]).ends(0).says("stage 2");
-    let (_, said) = handed_out(&course, "stages-1", &["--stages", "1"]);
+    let (first, said) = handed_out(&course, "stages-1", &["--stages", "1"]);
+    assert!(!first.read(COURSE).contains("2.scan"));
+    // The next hand-out leaves the earlier stage within reach.
+    first.grade(&["upgrade", starter.root.to_str().unwrap()]).ends(0);
+    first.grade(&["1"]).ends(1).says("hole 1.put");
+    for command in [["list", "1"], ["hint", "1.get"], ["explain", "the_last_put_wins"]] {
+        first.grade(&command).ends(0);
+    }
     assert!(!said.contains("note:"), "{said}");
     course.grade(&["handout", "x", "--stages", "7"]).ends(2).complains("there is no stage `7`");
     course.grade(&["handout", "x", "--stages", "1", "--until", "2"]).ends(2).complains("--until");
@@ -51,7 +59,9 @@ fn a_checkpoint_has_the_earlier_stages_solved_and_nothing_else() {
     let arguments = ["--stages", "2", "--checkpoint", "2"];
     let (alone, said) = handed_out(&course, "checkpoint-alone", &arguments);
     assert!(!said.contains("note:"), "{said}");
-    assert!(!alone.read(COURSE).contains("1.put"));
+    alone.grade(&[]).ends(1).omits("A map");
+    alone.grade(&["1"]).ends(0).says("3/3");
+    alone.grade(&["check", "--quick"]).ends(0);
     assert!(alone.read(LIB).contains("stored_under_this_key.cloned()"));
 }
 

@@ -107,7 +107,7 @@ impl Report {
     /// The first stage that did not pass. Extra-credit stages that are not started count only if
     /// nothing else was selected.
     pub fn first_open(&self) -> Option<&StageReport> {
-        let asked = self.stages.iter().all(|stage| stage.extra);
+        let asked = self.stages.iter().all(|stage| stage.extra || stage.is_unscored());
         let open = |stage: &&StageReport| asked && stage.standing() != Standing::Passed;
         let mut stages = self.stages.iter();
         stages.find(|stage| stage.holds_up()).or_else(|| self.stages.iter().find(open))

@@ -4,13 +4,18 @@
 //! A crate without later work becomes the checkpoint's as a whole, because a mistake may also be in
 //! a given file or an added one. In a crate with later work, only the files with
 //! [solved](crate::student::solved) holes are replaced. The ordinary merge handles all other files.
+//!
+//! With `--keep-passing`, a crate that passes the solved stages is left out of the checkpoint.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
 
 use super::Plan;
-use crate::model::base::Base;
+use crate::grading::grade::{self, Options};
+use crate::grading::report::Standing;
+use crate::grading::report::progress::Progress;
+use crate::model::base::{BASE, Base};
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 use crate::model::{holes, outline};
@@ -19,6 +24,62 @@ use crate::student::solved;
 
 /// The sources that a checkpoint decides. `None` removes a file.
 pub(super) type Taken = BTreeMap<String, Option<String>>;
+
+/// Grades the stages that the checkpoint `new` solves. Each crate that passes them is put back into
+/// `new`, `theirs` and `taken` as the `old` starter has it. Returns the note for the student.
+///
+/// # Errors
+/// The checkpoint is another release, whose given code such a crate would lack.
+pub(super) fn keep_passing(
+    workspace: &Workspace,
+    (old, new): (&Base, &mut Base),
+    theirs: &mut Files,
+    taken: &mut Taken,
+) -> Result<String> {
+    ensure!(
+        old.course == new.course,
+        "this workspace has version {}, and the checkpoint {}; --keep-passing needs the same, so first upgrade with a starter that has no checkpoint",
+        old.course,
+        new.course
+    );
+    let course = workspace.course()?;
+    let mut crates = Vec::new();
+    for (package, folder) in workspace.student_folders(&course)? {
+        let source = format!("{folder}/src/");
+        let texts = new.sources.iter().filter(|(path, _)| path.starts_with(&source));
+        let holes = texts.flat_map(|(_, text)| solved::holes_in(text));
+        let stages: BTreeSet<String> =
+            holes.map(|id| id.split('.').next().unwrap_or(id).to_owned()).collect();
+        // On the track, no stage tests the course's Raft.
+        let is_tested =
+            |id: &String| course.stages.iter().any(|s| s.id == *id && s.package == package);
+        if !stages.is_empty() && stages.iter().all(is_tested) {
+            crates.push((source, stages));
+        }
+    }
+    let stages: Vec<String> = crates.iter().flat_map(|(_, stages)| stages.clone()).collect();
+    if stages.is_empty() {
+        return Ok(String::new());
+    }
+    let options = Options { stages, no_fail_fast: true, ..Options::default() };
+    let report = grade::grade(workspace, &course, &options, &Progress::silent())?.report;
+    let passes =
+        |id: &String| report.stages.iter().any(|s| s.id == *id && s.standing() == Standing::Passed);
+    let mut note = String::new();
+    for (source, _) in crates.iter().filter(|(_, stages)| stages.iter().all(passes)) {
+        let is_other = |path: &String| !tree::is_source(path, source);
+        taken.retain(|path, _| is_other(path));
+        theirs.retain(|path, _| is_other(path));
+        new.sources.retain(|path, _| is_other(path));
+        for (path, text) in old.sources.iter().filter(|(path, _)| !is_other(path)) {
+            theirs.insert(path.clone(), text.clone().into());
+            new.sources.insert(path.clone(), text.clone());
+        }
+        note += &format!("Your code in {source} passes, and stays.\n");
+    }
+    theirs.insert(BASE.into(), new.json().into());
+    Ok(note)
+}
 
 /// Chooses the files to take from the checkpoint `new`.
 ///

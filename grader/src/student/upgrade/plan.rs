@@ -62,6 +62,8 @@ impl fmt::Display for Conflict {
 pub(crate) struct Choices {
     /// Take the solutions of the newer starter.
     pub checkpoint: bool,
+    /// Take them only for the crates that do not pass.
+    pub keep_passing: bool,
     /// Change from the [track] to Raft's holes.
     pub leave_track: bool,
 }
@@ -82,7 +84,7 @@ pub(crate) fn plan_with(
 ) -> Result<(Plan, String)> {
     let newer = Workspace::find(folder).context("the newer release cannot be used")?;
     let old = Base::read(workspace)?;
-    let new = Base::read(&newer)
+    let mut new = Base::read(&newer)
         .context("the folder of the newer release is not a starter; `cargo grade handout` makes one from a clone")?;
     let leaves_track = track::is_on(workspace) && !track::is_on(&newer);
     ensure!(
@@ -107,9 +109,14 @@ pub(crate) fn plan_with(
         );
     }
     let mut plan = Plan { from: old.course.clone(), to: new.course.clone(), ..Plan::default() };
+    let mut taken =
+        if choices.checkpoint { checkpoint::choose(&new, &mine)? } else { Taken::new() };
+    let mut notes = String::new();
+    if choices.keep_passing {
+        notes += &checkpoint::keep_passing(workspace, (&old, &mut new), &mut theirs, &mut taken)?;
+    }
     let paths: BTreeSet<&String> =
         old.sources.keys().chain(old.others.keys()).chain(theirs.keys()).collect();
-    let taken = if choices.checkpoint { checkpoint::choose(&new, &mine)? } else { Taken::new() };
     for path in paths.into_iter().filter(|path| !taken.contains_key(*path)) {
         let (mine, theirs) =
             (mine.get(path).map(Vec::as_slice), theirs.get(path).map(Vec::as_slice));
@@ -120,7 +127,7 @@ pub(crate) fn plan_with(
             plan.other(path, old.others.get(path).copied(), mine, theirs);
         }
     }
-    let mut notes = checkpoint::take(workspace, &old, &mine, &taken, &mut plan);
+    notes += &checkpoint::take(workspace, &old, &mine, &taken, &mut plan);
     let is_solved = |path| new.sources.get(path).is_some_and(|t| !solved::holes_in(t).is_empty());
     if plan.conflicts.iter().any(|conflict| is_solved(&conflict.file)) {
         notes += "This starter is a checkpoint, and solves holes that you have written. To take its solutions, add --checkpoint; a copy of your code is kept. To keep your solutions, use a starter without a checkpoint.\n";
