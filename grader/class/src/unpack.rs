@@ -20,6 +20,7 @@
 
 mod layout;
 mod scan;
+mod streams;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -13,6 +13,7 @@ use grader::model::workspace::COURSE;
 use zip::CompressionMethod::{Deflate64, Deflated, Stored};
 use zip::result::ZipError;
 
+use super::streams::{self, Streams};
 use super::{Layout, Part, archive_stem, is_clutter};
 
 /// The maximum number of files outside of skipped folders.
@@ -36,8 +37,6 @@ const PATH: usize = 1_000;
 const HEADERS: u64 = 1 << 20;
 /// The maximum size of the index of a zip file, in bytes. It is loaded as a whole.
 const INDEX: u64 = 32 << 20;
-/// The maximum memory of the xz decoder, in KiB. `xz -9` needs half of it.
-const XZ_MEMORY: u32 = 128 << 10;
 
 /// The files of a submission, by their paths in it.
 pub(super) struct Scan<'a> {
@@ -255,17 +254,16 @@ impl<'a> Scan<'a> {
             [b'P', b'K', ..] => return self.zip(file, name, prefix, depth),
             [b'7', b'z', 0xbc, ..] => return unsupported(".7z"),
             [b'R', b'a', b'r', b'!', ..] => return unsupported(".rar"),
-            [0x1f, 0x8b, ..] => Box::new(flate2::bufread::MultiGzDecoder::new(file)),
-            [b'B', b'Z', b'h', ..] => Box::new(bzip2::bufread::MultiBzDecoder::new(file)),
-            [0xfd, b'7', b'z', ..] => {
-                Box::new(lzma_rust2::XzReader::new_mem_limit(file, true, XZ_MEMORY))
-            }
-            [0x28, 0xb5, 0x2f, 0xfd, ..] => {
-                Box::new(ruzstd::decoding::StreamingDecoder::new(file).map_err(|_| damaged(name))?)
-            }
-            // The oldest tar format has no signature.
-            _ if name.ends_with(".tar") => Box::new(file),
-            _ => return Err(format!("{name} is not a zip or tar file: please hand in a zip")),
+            _ => match streams::signature(&start) {
+                Some(signature) => {
+                    Box::new(Streams::new(file, signature).map_err(|_| damaged(name))?)
+                }
+                // The oldest tar format has no signature.
+                None if name.ends_with(".tar") => Box::new(file),
+                None => {
+                    return Err(format!("{name} is not a zip or tar file: please hand in a zip"));
+                }
+            },
         };
         self.tar(stream, name, prefix, depth)
     }
@@ -341,12 +339,9 @@ impl<'a> Scan<'a> {
             }
         }
         // The checksum of a compressed stream comes after the last entry.
-        let mut rest = archive.into_inner().stream.take(HEADERS);
-        match io::copy(&mut rest, &mut io::sink()) {
-            // Some programs pad the file, so an invalid header after the end is not an error.
-            Err(e) if e.to_string().contains("checksum") => Err(damaged(name)),
-            read => self.count(read.unwrap_or(HEADERS)),
-        }
+        let room = self.allowed.saturating_sub(self.unpacked);
+        let mut rest = archive.into_inner().stream.take(room + 1);
+        self.count(io::copy(&mut rest, &mut io::sink()).map_err(|_| damaged(name))?)
     }
 }
 

@@ -235,14 +235,40 @@ fn oversized_content_is_dropped_before_it_is_unpacked() {
 }
 
 #[test]
+fn a_compressed_file_counts_only_with_its_checksums() {
+    let zst = |bytes: &[u8]| {
+        ruzstd::encoding::compress_to_vec(bytes, ruzstd::encoding::CompressionLevel::Fastest)
+    };
+    let bz2 = |bytes: &[u8]| {
+        let mut bz2 = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::fast());
+        bz2.write_all(bytes).unwrap();
+        bz2.finish().unwrap()
+    };
+    let (inbox, archive) = (Inbox::new(), tar(|tar| put(tar, SOURCE, b"a")));
+    // Each format has the place of its last checksum, counted from the end.
+    for (compress, checksum) in [(gz as fn(&[u8]) -> Vec<u8>, 8), (zst, 2), (bz2, 3)] {
+        let read = |bytes: &[u8]| unpack::read(&inbox.file("a.tgz", bytes), &folders());
+        for zeros in [0, 2 << 20] {
+            let whole = compress(&[&archive[..], &vec![0; zeros]].concat());
+            for padding in [&b""[..], b"\0\0\0", b"\x1a\x1a"] {
+                assert_eq!(read(&[&whole[..], padding].concat()).unwrap()[SOURCE], b"a");
+            }
+            let mut changed = whole.clone();
+            changed[whole.len() - checksum] ^= 1;
+            for bytes in [&changed[..], &whole[..whole.len() - checksum]] {
+                assert!(read(bytes).unwrap_err().contains("is damaged"));
+            }
+        }
+        let (one, other) = archive.split_at(300);
+        assert_eq!(read(&[compress(one), compress(other)].concat()).unwrap()[SOURCE], b"a");
+    }
+}
+
+#[test]
 fn input_that_is_not_a_submission_is_reported() {
     let inbox = Inbox::new();
     refused(&inbox.file("a.zip", b"not a zip"), "is not a zip or tar file");
     refused(&inbox.file("a.tar.gz", b"not a tar"), "is not a zip or tar file");
-    let mut packed = gz(&tar(|tar| put(tar, SOURCE, b"a")));
-    let checksum = packed.len() - 8;
-    packed[checksum] ^= 1;
-    refused(&inbox.file("a.tgz", &packed), "is damaged");
     refused(
         &inbox.file("b.zip", &zip(&[("README.md", b"hello")])),
         "it has no source of any project crate",
