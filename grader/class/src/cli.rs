@@ -66,6 +66,9 @@ struct Class {
     /// Stop building and testing submissions this long after the start; the rest is undecided
     #[arg(long, value_name = "SECONDS")]
     time_limit: Option<u32>,
+    /// Also write questions about each student's own code, and a table for their points
+    #[arg(long, requires = "secret")]
+    conversations: bool,
     #[command(flatten)]
     book: gradebook::Options,
     #[command(flatten)]
@@ -260,8 +263,16 @@ fn grade(class: Class) -> Result<ExitCode> {
         return Ok(grader::cli::success(!decided.needs_a_person()));
     }
     let progress = Progress::detect(false);
-    let done = run::run_entries(tracks, &plan, &book, end, &progress, &say)?;
+    let secret =
+        plan.secret.as_deref().filter(|_| class.conversations).map(seeds::secret).transpose()?;
+    let done = run::run_entries(tracks, &plan, &book, end, secret.as_deref(), &progress, &say)?;
     drop(progress);
+    if class.conversations {
+        book.offer_table(&out.join("oral.csv"))?;
+        say(
+            "Each student's folder has conversation.txt. Enter the points in oral.csv, and pass it with --add.\n",
+        );
+    }
     let scores = decided.publish(&out, &done.scores, &say)?;
     let absent = book.absent(&scores);
     if plan.only.is_some() && !absent.is_empty() {

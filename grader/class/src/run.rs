@@ -108,15 +108,17 @@ pub(crate) fn run_tracks(
     } else {
         ignored = book.update(&plan.folder, &Options::default())?;
     }
-    Ok(Done { ignored, ..run_entries(tracks, plan, &book, None, progress, say)? })
+    Ok(Done { ignored, ..run_entries(tracks, plan, &book, None, None, progress, say)? })
 }
 
-/// Grades the entries of a gradebook, at most until `end`. See [`run`].
+/// Grades the entries of a gradebook, at most until `end`. With a secret, it also prepares the
+/// `conversations`. See [`run`].
 pub(crate) fn run_entries(
     tracks: Tracks,
     plan: &Plan,
     book: &Gradebook,
     end: Option<Instant>,
+    conversations: Option<&[u8]>,
     progress: &Progress,
     say: &dyn Fn(&str),
 ) -> Result<Done> {
@@ -127,7 +129,7 @@ pub(crate) fn run_entries(
         .and_then(|file| file.lock().map(|()| file))
         .context("the workshop cannot be locked")?;
     let (entries, counts) = (mine.len(), Counts::default());
-    let mut running = Running { plan, book, progress, say, end, entries, counts };
+    let mut running = Running { plan, book, progress, say, end, conversations, entries, counts };
     let mut sorted = tracks.sort(mine)?;
     sorted.sort_by_key(|(_, entries)| entries.is_empty());
     let mut blanks = Vec::new();

@@ -16,6 +16,7 @@
 //!
 //! A fault of the machine is never a verdict ([`machine`]).
 
+mod conversation;
 mod machine;
 mod mend;
 

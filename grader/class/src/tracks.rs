@@ -6,8 +6,9 @@
 
 use anyhow::Result;
 use author::handout;
-use grader::model::track;
+use grader::model::base::{BASE, Base};
 use grader::model::workspace::Workspace;
+use grader::model::{track, tree};
 
 use crate::inbox::Entry;
 use crate::intake::Intake;
@@ -45,7 +46,7 @@ impl Tracks {
         if let [first, second] = &self.references[..] {
             // The blank-file track has the source folders of both.
             let is_second = track::is_on(second);
-            let reader = intake(if is_second { second } else { first }, &[])?;
+            let reader = recognizer(if is_second { second } else { first })?;
             parts =
                 parts.0.into_iter().partition(|entry| reader.is_on_track(entry) != Some(is_second));
         }
@@ -58,6 +59,14 @@ pub(crate) fn intake(reference: &Workspace, stages: &[String]) -> Result<Intake>
     let course = reference.course()?;
     let starter = handout::starter(reference, &course, &handout::Scope::default())?;
     Intake::new(reference, &course, &course.select(stages)?, &starter)
+}
+
+/// Returns a reader that can only tell a submission's track. It needs no starter, which takes seconds.
+fn recognizer(reference: &Workspace) -> Result<Intake> {
+    let (course, mut files) = (reference.course()?, tree::read_course(&reference.root)?);
+    let folders = reference.student_folders(&course)?.into_values().collect();
+    files.insert(BASE.into(), Base::of(&course.version, &files, &folders).json().into());
+    Intake::new(reference, &course, &[], &files)
 }
 
 /// Returns true for a record of the blank-file track.

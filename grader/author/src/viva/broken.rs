@@ -2,11 +2,10 @@
 //! the stage.
 
 use anyhow::{Result, bail};
-use grader::grading::cargo_build;
-use grader::grading::grade::{Programs, runner, seeds, wanted};
+use grader::grading::grade::seeds;
 use grader::grading::run::{Job, Runner};
 use grader::grading::verdict::{Outcome, Status};
-use grader::model::tree::{self, Files};
+use grader::model::tree::Files;
 use syn::spanned::Spanned;
 use syn::visit::Visit;
 
@@ -18,8 +17,7 @@ const TRIES: usize = 6;
 pub(super) fn ask(exam: &Exam<'_>) -> Result<Question> {
     let mut places: Vec<(&Own<'_>, Condition)> = Vec::new();
     for own in &exam.own {
-        let text = exam.copy.read(&own.file)?;
-        places.extend(conditions(&text, own).into_iter().map(|c| (own, c)));
+        places.extend(conditions(exam.text(own), own).into_iter().map(|c| (own, c)));
     }
     if places.is_empty() {
         bail!("none of the written holes has a condition");
@@ -77,29 +75,23 @@ fn conditions(text: &str, own: &Own<'_>) -> Vec<Condition> {
 /// Returns the first test of the stage that fails with the negated condition. Returns `None` if no
 /// test fails or the code does not build.
 fn try_out(exam: &Exam<'_>, own: &Own<'_>, condition: &Condition) -> Result<Option<Red>> {
-    let text = exam.copy.read(&own.file)?;
+    let text = exam.text(own);
     let turned = format!(
         "{}!({}){}",
         &text[..condition.bytes.start],
         condition.text,
         &text[condition.bytes.end..]
     );
-    let write = |text: &str| {
-        tree::write(&exam.copy.root, &Files::from([(own.file.clone(), text.as_bytes().to_vec())]))
-    };
-    write(&turned)?;
-    let red = first_red(exam, own);
-    write(&text)?;
-    red
+    let mut sources = exam.sources.clone();
+    sources.insert(own.file.clone(), turned.into());
+    first_red(exam, own, &sources)
 }
 
-fn first_red(exam: &Exam<'_>, own: &Own<'_>) -> Result<Option<Red>> {
+fn first_red(exam: &Exam<'_>, own: &Own<'_>, sources: &Files) -> Result<Option<Red>> {
     let stage = own.stage;
-    let built = cargo_build::build(exam.copy, &wanted(&[stage], false), false, exam.progress)?;
-    let folder = exam.copy.root.join(&exam.copy.student_folders(exam.course)?[&stage.package]);
-    let Ok(programs) = Programs::of(stage, &folder, &built, false) else { return Ok(None) };
+    let Some(programs) = (exam.build)(stage, sources)? else { return Ok(None) };
     exam.progress.phase("with a negated condition", stage.tests.len());
-    let runner = Runner { stop_at_red: true, ..runner(exam.course, exam.options)? };
+    let runner = Runner { stop_at_red: true, ..exam.runner.clone() };
     let job = |test: &grader::model::course::Test| Job {
         brief: true,
         ..programs.job(&test.name, seeds(test, None))
@@ -111,7 +103,6 @@ fn first_red(exam: &Exam<'_>, own: &Own<'_>) -> Result<Option<Red>> {
 }
 
 fn question(exam: &Exam<'_>, own: &Own<'_>, condition: &Condition, red: &Red) -> Question {
-    let text = exam.copy.read(&own.file).unwrap_or_default();
     let Red { test, rule, outcome } = red;
     let mut answer = vec![
         format!("Rule: {rule}"),
@@ -129,7 +120,7 @@ fn question(exam: &Exam<'_>, own: &Own<'_>, condition: &Condition, red: &Red) ->
             own.place(),
             condition.text.split_whitespace().collect::<Vec<_>>().join(" ")
         ),
-        show: own.lines(&text),
+        show: own.lines(exam.text(own)),
         answer,
     }
 }

@@ -6,32 +6,35 @@
 //! answer is the real behaviour, not an assumption.
 //!
 //! - [*What is sent next?*](next) Runs a passing test with a trace, and stops the trace where a
-//!   message arrives.
+//!   message or a call arrives.
 //! - [*Which rule breaks?*](broken) Negates a condition in a hole that the student wrote, and runs
 //!   the stage's tests.
 //! - [*What would users see?*](users) Describes a mistake of the zoo in a function that the student
 //!   wrote.
 //!
 //! A seed selects the questions. So two students can get different ones, and an examiner can print
-//! the same sheet again. The code runs without a sandbox, as with `--submission`.
+//! the same sheet again. The caller's [`Build`] decides where the code runs: `viva` uses no sandbox,
+//! and `class` uses its own.
 
 mod broken;
 mod next;
 mod users;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Result, bail};
 use grader::generate::cut::{self, Function};
 use grader::generate::submission;
-use grader::grading::grade::Options;
+use grader::grading::cargo_build;
+use grader::grading::grade::{Options, Programs, runner, wanted};
 use grader::grading::report::explain::wrap;
 use grader::grading::report::paint::Paint;
 use grader::grading::report::progress::Progress;
+use grader::grading::run::Runner;
 use grader::model::course::{Course, Hole, Stage};
-use grader::model::holes::{Holes, State};
-use grader::model::tree;
+use grader::model::holes;
+use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 
 use crate::similar::handed;
@@ -56,13 +59,16 @@ struct Own<'a> {
     function: Function,
 }
 
+/// Builds the programs of a stage from these sources. Returns `None` if they do not compile.
+pub type Build<'a> = &'a dyn Fn(&Stage, &Files) -> Result<Option<Programs>>;
+
 /// The submission and the settings for its questions.
 struct Exam<'a> {
     workspace: &'a Workspace,
-    copy: &'a Workspace,
-    course: &'a Course,
+    sources: &'a Files,
     own: Vec<Own<'a>>,
-    options: &'a Options,
+    build: Build<'a>,
+    runner: &'a Runner,
     progress: &'a Progress,
     seed: u64,
 }
@@ -95,13 +101,19 @@ pub(crate) fn with_checkpoints(
 ) -> Result<(Vec<Question>, Vec<String>)> {
     let (copy, _) = submission::prepare(workspace, course, folder, "viva")?;
     let stages = course.select(&options.stages)?;
-    let mut own = own(workspace, &copy, course, &stages)?;
+    let (folders, mut sources) = (copy.student_folders(course)?, Files::new());
+    for folder in folders.values() {
+        for file in tree::rust_files(&copy.root, &format!("{folder}/src"))? {
+            sources.extend(copy.read(&file).ok().map(|text| (file, text.into())));
+        }
+    }
+    let mut own = own(workspace, &sources, course, &stages)?;
     // The copy has the course's solutions for the projects that the submission lacks.
     own.retain(|own| folder.join(&own.file).is_file());
     for checkpoint in checkpoints {
         let solved = handed::solved(course, checkpoint)?;
         own.retain(|own| {
-            solved.iter().all(|s| s.id != own.stage.id) || !own.is_as_in(workspace, &copy)
+            solved.iter().all(|s| s.id != own.stage.id) || !own.is_as_in(workspace, &sources)
         });
     }
     if own.is_empty() {
@@ -111,37 +123,56 @@ pub(crate) fn with_checkpoints(
             if checkpoints.is_empty() { "" } else { " apart from the checkpoint's" }
         );
     }
-    let exam = Exam { workspace, copy: &copy, course, own, options, progress, seed };
-    let (mut questions, mut left_out) = (Vec::new(), Vec::new());
-    for made in [next::ask(&exam), broken::ask(&exam), users::ask(&exam)] {
-        match made {
-            Ok(question) => questions.push(question),
-            Err(why) => left_out.push(format!("{why:#}")),
-        }
+    let build = |stage: &Stage, sources: &Files| {
+        tree::write(&copy.root, sources)?;
+        let built = cargo_build::build(&copy, &wanted(&[stage], false), false, progress)?;
+        Ok(Programs::of(stage, &copy.root.join(&folders[&stage.package]), &built, false).ok())
+    };
+    let (sources, build, runner) = (&sources, &build, &runner(course, options)?);
+    Ok(Exam { workspace, sources, own, build, runner, progress, seed }.ask())
+}
+
+/// Returns the sheet about the holes of `stages` in these sources, as plain text without a title.
+///
+/// # Errors
+/// The workspace is not a reference.
+pub fn sheet(
+    (workspace, course, stages): (&Workspace, &Course, &[&Stage]),
+    sources: &Files,
+    (build, runner): (Build<'_>, &Runner),
+    seed: u64,
+    progress: &Progress,
+) -> Result<String> {
+    let own = own(workspace, sources, course, stages)?;
+    if own.is_empty() {
+        return Ok("\nNo hole of these stages is written, so there are no questions.\n".into());
     }
-    Ok((questions, left_out))
+    let (questions, left_out) =
+        Exam { workspace, sources, own, build, runner, progress, seed }.ask();
+    Ok(body(&questions, &left_out, Paint::detect(true)))
 }
 
 /// Returns the written functions of a submission that are holes in the reference.
 fn own<'a>(
     workspace: &Workspace,
-    copy: &Workspace,
+    sources: &Files,
     course: &'a Course,
     stages: &[&'a Stage],
 ) -> Result<Vec<Own<'a>>> {
-    let holes = Holes::find(copy, course)?;
     let names = hole_functions(workspace, course)?;
-    let mut functions: Vec<(String, Function)> = Vec::new();
-    for folder in copy.student_folders(course)?.values() {
-        for file in tree::rust_files(&copy.root, &format!("{folder}/src"))? {
-            // Skip files that do not parse.
-            let found = copy.read(&file).map(|text| cut::functions(&text).unwrap_or_default());
-            functions.extend(found.unwrap_or_default().into_iter().map(|f| (file.clone(), f)));
-        }
+    let (mut functions, mut unwritten) = (Vec::new(), BTreeSet::new());
+    for file in sources.keys().filter(|file| Path::new(file).extension().is_some_and(|e| e == "rs"))
+    {
+        // Skip files that do not parse.
+        let text = tree::text(sources, file).unwrap_or_default();
+        functions.extend(
+            cut::functions(text).unwrap_or_default().into_iter().map(|f| (file.clone(), f)),
+        );
+        unwritten.extend(holes::calls(text).into_iter().map(|(id, _)| id));
     }
     let mut own = Vec::new();
     for stage in stages {
-        for hole in stage.holes.iter().filter(|h| holes.state(&h.id) != State::Unwritten) {
+        for hole in stage.holes.iter().filter(|h| !unwritten.contains(&h.id)) {
             let Some(path) = names.get(&hole.id) else { continue };
             let here = functions.iter().filter(|(_, f)| f.path == *path);
             // The student may have moved the function. Prefer the original file.
@@ -177,6 +208,22 @@ fn hole_functions(workspace: &Workspace, course: &Course) -> Result<BTreeMap<Str
 }
 
 impl Exam<'_> {
+    /// Returns the questions, and the reasons for those that cannot be made.
+    fn ask(&self) -> (Vec<Question>, Vec<String>) {
+        let (mut questions, mut left_out) = (Vec::new(), Vec::new());
+        for made in [next::ask(self), broken::ask(self), users::ask(self)] {
+            match made {
+                Ok(question) => questions.push(question),
+                Err(why) => left_out.push(format!("{why:#}")),
+            }
+        }
+        (questions, left_out)
+    }
+
+    fn text(&self, own: &Own<'_>) -> &str {
+        tree::text(self.sources, &own.file).unwrap_or_default()
+    }
+
     /// Draws a number below `of`. The same seed and question give the same number.
     fn draw(&self, question: u64, of: usize) -> usize {
         let number = sim_base::rng::Draw::new(self.seed.wrapping_add(question << 32)).number();
@@ -185,15 +232,15 @@ impl Exam<'_> {
 }
 
 impl Own<'_> {
-    /// Returns true if the function in `copy` is the reference's, apart from layout and comments.
-    fn is_as_in(&self, reference: &Workspace, copy: &Workspace) -> bool {
+    /// Returns true if the function in `sources` is the reference's, apart from layout and comments.
+    fn is_as_in(&self, reference: &Workspace, sources: &Files) -> bool {
         let body = |text: &str, function: &Function| {
             let tokens: proc_macro2::TokenStream =
                 text.get(function.body..function.end)?.parse().ok()?;
             // A formatter adds and removes commas and braces.
             Some(tokens.to_string().replace([' ', ',', '{', '}'], ""))
         };
-        let theirs = body(&copy.read(&self.file).unwrap_or_default(), &self.function);
+        let theirs = body(tree::text(sources, &self.file).unwrap_or_default(), &self.function);
         let text = reference.read(&self.hole.file).unwrap_or_default();
         let ours = cut::functions(&text).unwrap_or_default();
         ours.iter().any(|f| f.path == self.function.path && body(&text, f) == theirs)
@@ -213,7 +260,15 @@ impl Own<'_> {
 
 /// Renders the sheet for the examiner.
 pub fn render(name: &str, questions: &[Question], left_out: &[String], paint: Paint) -> String {
-    let mut text = format!("{}\n", paint.strong(format!("Questions for {name}")));
+    format!(
+        "{}\n{}",
+        paint.strong(format!("Questions for {name}")),
+        body(questions, left_out, paint)
+    )
+}
+
+fn body(questions: &[Question], left_out: &[String], paint: Paint) -> String {
+    let mut text = String::new();
     for (number, question) in (1..).zip(questions) {
         text += "\n";
         let lines = wrap(&question.ask, 96).join("\n   ");

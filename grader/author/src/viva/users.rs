@@ -22,20 +22,17 @@ pub(super) fn ask(exam: &Exam<'_>) -> Result<Question> {
     let at = exam.draw(3, fitting.len());
     let (bug, own) =
         fitting.get(at).context("the zoo has no mistake in any of the written functions")?;
-    let text = exam.copy.read(&own.file)?;
-    let tests = own.stage.tests.iter().filter(|t| t.after == own.hole.id);
-    let mut answer = vec![
-        bug.users.clone(),
-        format!("(This is bug {} of the zoo.) The function must keep these rules:", bug.id),
-    ];
-    answer.extend(tests.take(4).map(|t| format!("- {}", t.rule)));
+    let mut answer = vec![bug.users.clone(), format!("(This is bug {} of the zoo.)", bug.id)];
+    let first = zoo::FirstFailures::read(exam.workspace)?;
+    let tests = own.stage.tests.iter().filter(|test| first.leads_to(&bug.id, &test.name));
+    answer.extend(tests.map(|test| format!("It breaks this rule: {}", test.rule)));
     Ok(Question {
         ask: format!(
-            "Look at your {}. Suppose that it had this mistake: \"{}\" Which of your lines prevents it? Describe a scene with three machines in which a user would notice the mistake.",
+            "Look at your {}. Suppose that it had this mistake: \"{}\" Which of your lines prevents it? Describe a scene in which a user would notice the mistake.",
             own.place(),
             bug.mistake
         ),
-        show: own.lines(&text),
+        show: own.lines(exam.text(own)),
         answer,
     })
 }

@@ -26,6 +26,11 @@ fn names(name: &str, test: &str) -> bool {
 }
 
 impl FirstFailures {
+    /// Returns true if the text of this test is known to lead to the bug.
+    pub(crate) fn leads_to(&self, bug: &str, test: &str) -> bool {
+        self.0.get(bug).is_some_and(|(_, tests)| tests.iter().any(|name| names(name, test)))
+    }
+
     /// Reads the file. It does not apply to the track, which has other bugs and fewer tests.
     pub(crate) fn read(workspace: &Workspace) -> Result<Self> {
         let mut bugs = Self::default();

@@ -4,16 +4,22 @@
 //! up to three *sources*: `--due`, Moodle's due date for the student, and the platform's own count.
 //! A deadline that the platform gave to one student replaces `--due`. The remaining sources must
 //! agree, and so must partners. If they do not, the student is in doubt, and no source wins.
+//!
+//! A roster that describes submissions must describe this one. Otherwise it is older than the
+//! download, and its silence about lateness means nothing.
 
 use std::collections::BTreeMap;
 
 use crate::inbox::Entry;
 use crate::roster::late::{DAY, Due};
-use crate::roster::{Roster, Student};
+use crate::roster::{Roster, Student, uploads};
 
 /// The minutes by which two counts of a day or more may differ. Moodle drops the minutes after the
 /// first day, and platforms count the hour that a change of the clocks adds.
 const SLACK: f64 = 60.0;
+
+/// The next step after each doubt.
+const ENTER: &str = "enter its `late days` in the roster";
 
 /// The lateness of one submission.
 #[derive(Debug, Default)]
@@ -22,7 +28,7 @@ pub(super) struct Lateness {
     days: Option<f64>,
     /// True if the instructor or the platform has made a decision for this very student.
     is_personal: bool,
-    /// The reason why a person must enter the late days.
+    /// The reason why a person must decide, with the next step.
     pub doubt: Option<String>,
 }
 
@@ -49,7 +55,10 @@ pub(super) fn decide<'a>(
     let mut teams = BTreeMap::<&str, Vec<_>>::new();
     for entry in entries.iter().filter(|entry| !entry.upload.is_empty()) {
         if let Some(student) = entry.row.and_then(|row| roster.students.get(&row)) {
-            let lateness = rules.lateness(student, entry.time.as_deref().unwrap_or(&student.time));
+            let lateness = match rules.contradiction(roster, student, entry) {
+                Some(why) => Lateness { doubt: Some(why), ..Lateness::default() },
+                None => rules.lateness(student, entry.time.as_deref().unwrap_or(&student.time)),
+            };
             teams.entry(&entry.upload).or_default().push((entry.id.as_str(), lateness));
         }
     }
@@ -59,7 +68,9 @@ pub(super) fn decide<'a>(
         for (_, lateness) in team.iter_mut().filter(|(_, lateness)| !lateness.is_personal) {
             let own = days(lateness);
             if let Some((partner, other)) = all.iter().find(|(_, other)| *other != own) {
-                let why = format!("its late days are {own}, but {other} for the partner {partner}");
+                let why = format!(
+                    "its late days are {own}, but {other} for the partner {partner}; {ENTER}"
+                );
                 lateness.doubt.get_or_insert(why);
             }
         }
@@ -81,6 +92,29 @@ impl Rules<'_> {
             && self.due.is_some_and(|due| due.minutes_until(&student.deadline) != Some(0.0))
     }
 
+    /// Compares the platform's words about a submission in the download with those in the roster.
+    fn contradiction(&self, roster: &Roster, student: &Student, entry: &Entry) -> Option<String> {
+        if student.late_days.is_some() || student.is_draft {
+            return None;
+        }
+        let utc = Due::epoch();
+        let minutes = |time: &str| self.due.unwrap_or(&utc).minutes_until(time);
+        let times = entry.time.as_deref().and_then(minutes).zip(minutes(&student.time));
+        let number = uploads::gradescope(&entry.upload).map(|upload| upload.number);
+        let why = if student.is_absent {
+            "the roster lists no submission"
+        } else if times.is_some_and(|(one, other)| (one - other).abs() >= 1.0)
+            || number.is_some_and(|n| !student.submission.is_empty() && n != student.submission)
+        {
+            "the roster lists another submission than the download has"
+        } else if entry.marked_late && roster.has_late_days() {
+            return Some(format!("Canvas marks it as late; {ENTER}"));
+        } else {
+            return None;
+        };
+        Some(format!("{why}; export both again, or {ENTER}"))
+    }
+
     fn lateness(&self, student: &Student, time: &str) -> Lateness {
         if student.late_days.is_some() {
             return Lateness { days: student.late_days, is_personal: true, doubt: None };
@@ -88,7 +122,13 @@ impl Rules<'_> {
         let is_personal = student.is_extended || self.is_confirmed && self.has_other_date(student);
         let sources = match self.sources(student, time, is_personal) {
             Ok(sources) => sources,
-            Err(why) => return Lateness { days: None, is_personal, doubt: Some(why) },
+            Err(why) => {
+                return Lateness {
+                    days: None,
+                    is_personal,
+                    doubt: Some(format!("{why}; {ENTER}")),
+                };
+            }
         };
         let Some(&(source, minutes)) = sources.first() else {
             return Lateness { is_personal, ..Lateness::default() };
@@ -110,6 +150,7 @@ impl Rules<'_> {
             }
             None => None,
         };
+        let doubt = doubt.map(|why: String| format!("{why}; {ENTER}"));
         Lateness { days: doubt.is_none().then(|| days(minutes)), is_personal, doubt }
     }
 

@@ -14,6 +14,7 @@ use crate::inbox::Entry;
 use crate::roster::columns::{self, GROUP, Identity, POINTS};
 use crate::roster::sheet::{Sheet, fold, number};
 use crate::roster::{Owner, Roster, agree};
+use crate::text::tame;
 
 const REASON: &[&str] = &["reason", "comment"];
 
@@ -52,12 +53,20 @@ pub(super) struct Manual {
     #[serde(default)]
     pub word: Option<Word>,
     pub reason: String,
+    /// True if the points of an addition are not entered yet.
+    #[serde(default)]
+    pub is_blank: bool,
+    /// The name of the file with the row.
+    #[serde(default)]
+    pub table: String,
 }
 
 pub(super) fn read(path: &Path, kind: Kind) -> Result<Vec<Manual>> {
     let what = if kind == Kind::Override { "overrides" } else { "added points" };
     let rows = Sheet::read(path, &titles()).and_then(|sheet| parse(&sheet, kind));
-    rows.with_context(|| format!("the {what} in {} cannot be used", path.display()))
+    let rows = rows.with_context(|| format!("the {what} in {} cannot be used", path.display()))?;
+    let table = path.file_name().unwrap_or_default().to_string_lossy();
+    Ok(rows.into_iter().map(|row| Manual { table: table.to_string(), ..row }).collect())
 }
 
 pub(super) fn titles() -> Vec<&'static str> {
@@ -88,6 +97,7 @@ pub(super) fn parse(sheet: &Sheet, kind: Kind) -> Result<Vec<Manual>> {
             Kind::Override => total(cell).with_context(|| {
                 format!("{cell:?} in the row of {student} is not a score; write the total, such as 7.5 of 10, or `accept` with the number in the review, or `keep`, or add points with --add")
             })?,
+            Kind::Addition if cell.is_empty() => (0.0, None),
             Kind::Addition => number(cell).map(|points| (points, None)).with_context(|| {
                 format!("{cell:?} in the row of {student} is not a number of points; write a number such as 2 or -1")
             })?,
@@ -101,6 +111,8 @@ pub(super) fn parse(sheet: &Sheet, kind: Kind) -> Result<Vec<Manual>> {
             out_of,
             word,
             reason,
+            is_blank: cell.is_empty(),
+            table: String::new(),
         })
     };
     sheet.rows.iter().map(parse).collect()
@@ -140,7 +152,11 @@ impl<'a, 'r> Directory<'a, 'r> {
         let with = |field: fn(&Entry) -> &str| -> Team<'a> {
             self.entries.iter().filter(|entry| !text.is_empty() && field(entry) == text).collect()
         };
-        let mut teams = [self.teams(&owners), vec![with(|e| &e.id), with(|e| &e.upload)]].concat();
+        // The grader's own tables put an apostrophe before an id that looks like a formula.
+        let tamed =
+            self.entries.iter().filter(|e| text.starts_with('\'') && tame(&e.id) == text).collect();
+        let mut teams =
+            [self.teams(&owners), vec![with(|e| &e.id), with(|e| &e.upload), tamed]].concat();
         teams.retain(|team| !team.is_empty());
         teams
     }

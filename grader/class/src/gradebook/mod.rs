@@ -179,6 +179,19 @@ impl Gradebook {
         record::write(&out.join(FILE), record::json(self))
     }
 
+    /// Writes a table for `--add` with all students and no points, unless the file exists.
+    pub fn offer_table(&self, path: &Path) -> Result<()> {
+        if path.exists() {
+            return Ok(());
+        }
+        let students =
+            self.entries.iter().filter(|e| e.row.is_some() == self.rules.roster.is_some());
+        let rows =
+            students.map(|entry| vec![entry.id.clone(), String::new(), "Conversation".into()]);
+        let header = ["student", "points", "reason"].map(String::from).into();
+        record::write(path, Sheet { delimiter: b',', header, rows: rows.collect() }.render(&[])?)
+    }
+
     /// Applies the options, and lists the folder of submissions. Returns the ignored entries.
     pub fn update(&mut self, folder: &Path, options: &Options) -> Result<Vec<String>> {
         self.rules.update(options)?;

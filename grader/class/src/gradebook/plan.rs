@@ -5,7 +5,7 @@
 //! and the written roster has the second. Added points are the column's. An override says which
 //! scale it means, as in `7.5 of 10`, unless both are the same.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, bail};
 
@@ -15,6 +15,7 @@ use crate::inbox::Entry;
 use crate::roster::Roster;
 use crate::roster::late::Due;
 use crate::roster::target::Target;
+use crate::roster::uploads::Platform;
 use crate::text::printable;
 
 /// The default percentage of the earned points that a late day costs.
@@ -65,6 +66,7 @@ impl Gradebook {
         plan.check_columns();
         plan.add_rows()?;
         plan.add_points_by_hand();
+        plan.ask_for_absent_points();
         Ok(plan)
     }
 }
@@ -89,6 +91,11 @@ impl<'a> Plan<'a> {
         self.book.rules.out_of.or(self.target.as_ref()?.maximum).filter(|_| self.worth > 0.0)
     }
 
+    /// Returns the column's maximum, if the roster states it.
+    pub(super) fn maximum(&self) -> Option<f64> {
+        self.target.as_ref()?.maximum
+    }
+
     /// Returns the column's points for one point of the course.
     pub(super) fn factor(&self) -> f64 {
         self.out_of().map_or(1.0, |most| most / self.worth)
@@ -109,6 +116,16 @@ impl<'a> Plan<'a> {
         for title in self.roster.iter().flat_map(|r| r.near_misses(self.target.as_ref())) {
             self.stops.push(format!(
                 "the roster's column {title:?} seems to be about lateness, but would be ignored; enter days in the columns `late days` and `extension`, and remove this one"
+            ));
+        }
+        let is_gradescope =
+            self.roster.as_ref().is_some_and(|r| r.platform == Some(Platform::Gradescope));
+        if let Some((most, out_of)) = self.maximum().zip(self.book.rules.out_of)
+            && is_gradescope
+            && out_of > most
+        {
+            self.stops.push(format!(
+                "--out-of {out_of} exceeds the {most} points of Gradescope's column; use the export of the platform that keeps your grades as the roster"
             ));
         }
         if let Some(Target { title, maximum: None, needs_scale: true, .. }) = &self.target
@@ -147,8 +164,7 @@ impl<'a> Plan<'a> {
                     any_time |= entry.time.is_some() || !student.time.is_empty();
                     row.late_days = late.charged(student);
                     row.doubts.extend(student.is_draft.then(|| DRAFT.into()));
-                    let ask = |why| format!("{why}; enter its `late days` in the roster");
-                    row.doubts.extend(late.doubt.as_ref().map(ask));
+                    row.doubts.extend(late.doubt.clone());
                 }
             }
             self.rows.insert(&entry.id, row);
@@ -207,6 +223,28 @@ impl<'a> Plan<'a> {
                     .push(format!("{id} gets points for {reason:?} twice; keep only one row"));
             }
             row.added.push(addition);
+        }
+    }
+
+    /// An absent number is not a zero. If `--out-of` leaves room for other work, each table that gives
+    /// points must list every graded student. Other tables are lists of exceptions.
+    fn ask_for_absent_points(&mut self) {
+        let rules = &self.book.rules;
+        let has_room = rules.out_of.is_some_and(|part| self.maximum().is_none_or(|all| part < all));
+        let gives = rules.additions.iter().filter(|row| has_room && row.points > 0.0);
+        let tables: BTreeSet<&String> = gives.map(|row| &row.table).collect();
+        let has_cell = |row: &&mut Row<'_>| row.entry.row.is_some() || self.roster.is_none();
+        for row in self.rows.values_mut().filter(has_cell) {
+            let blank = row.added.extract_if(.., |added| added.is_blank).map(|added| &added.table);
+            let mut open: BTreeSet<&String> = blank.collect();
+            open.extend(tables.iter().filter(|name| row.added.iter().all(|a| a.table != ***name)));
+            for table in
+                open.into_iter().filter(|_| !row.is_missing() && !row.is_kept()).collect::<Vec<_>>()
+            {
+                let table = if table.is_empty() { "the table for --add" } else { table };
+                row.doubts
+                    .push(format!("{table} has no points for this student; enter them, or 0"));
+            }
         }
     }
 

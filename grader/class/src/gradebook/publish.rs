@@ -1,6 +1,7 @@
 //! Applies a plan to the records of the tests, and writes the reports.
 //!
-//! The order is: the tests' points, less the late days, or the override; then the added points.
+//! The order is: the tests' points, less the late days, or the override; then the added points. An
+//! acceptance is about the number before that last step, so it outlasts new tables of points.
 //! Each result has two versions. The instructor's has all reasons for a review. The student's lacks
 //! those that tell the instructor what to do, or that name the files of other students.
 //!
@@ -16,6 +17,7 @@ use super::history;
 use super::manual::Word;
 use super::plan::{Plan, Row};
 use crate::record::{self, GradingResult, Score};
+use crate::report::page::Column;
 use crate::roster::target::Mark;
 use crate::roster::uploads::Download;
 use crate::text::printable;
@@ -35,6 +37,22 @@ pub(crate) struct Final {
     proposal: Option<f64>,
 }
 
+/// A student's result, in the column's points.
+#[derive(Clone, Copy)]
+struct Numbers {
+    /// The number before the added points.
+    tests: f64,
+    total: f64,
+    /// True if the added points look like a typing error. Only the total can then be accepted.
+    is_odd: bool,
+}
+
+impl Numbers {
+    fn proposal(self) -> f64 {
+        if self.is_odd { self.total } else { self.tests }
+    }
+}
+
 impl Plan<'_> {
     /// Returns the percentage of the earned points that late days cost.
     pub(super) fn deduction(&self, days: f64) -> f64 {
@@ -50,47 +68,53 @@ impl Plan<'_> {
             score.flags.push("no test passes; check that the right files were handed in".into());
         }
         let row = self.rows.get(record.id.as_str());
-        let total =
+        let numbers =
             row.and_then(|row| self.adjust(row, &mut score, &mut adjustments, &mut private));
-        let limit = self.target.as_ref().and_then(|t| t.maximum.filter(|_| t.is_capped));
-        let number = total.map(|total| (total * self.factor()).min(limit.unwrap_or(f64::MAX)));
-        if let Some((row, number)) = row.zip(number) {
-            self.review(row, number, &mut score, &mut private);
+        if let Some((row, numbers)) = row.zip(numbers) {
+            self.review(row, numbers, &mut score, &mut private);
         }
         private.extend(row.into_iter().flat_map(|row| row.doubts.clone()));
         score.notes.splice(..0, adjustments.clone());
         let mut public = self.for_students(&score);
         // With --out-of, the added points are for other work, so they are not part of "8 of 8".
-        if let Some((row, (total, number))) = row.zip(total.zip(number))
+        if let Some((row, numbers)) = row.zip(numbers)
             && self.book.rules.out_of.is_some()
             && added(row) > 0.0
         {
-            public.points = sum::round((total - added(row) / self.factor() - score.extra).max(0.0));
-            let most = self.maximum().map(|most| format!(" of {most}")).unwrap_or_default();
-            let note = format!("with the added points, the total is {number:.2}{most}");
+            public.points = sum::round((score.points - added(row) / self.factor()).max(0.0));
+            let note =
+                format!("with the added points, the total is {}", self.written(numbers.total));
             public.notes.insert(adjustments.len(), note);
         }
         if !private.is_empty() {
             public.flags.push("the instructor checks this result before it counts".into());
         }
         score.flags.extend(private);
-        let number = number.filter(|_| row.is_some_and(|row| !row.is_kept()));
-        let cell = number.filter(|_| !score.needs_a_person());
-        let proposal = number.filter(|_| row.is_some_and(|row| row.doubts.is_empty()));
-        Final { score, public, adjustments, cell, proposal }
+        let numbers = numbers.filter(|_| row.is_some_and(|row| !row.is_kept()));
+        let cell = numbers.filter(|_| !score.needs_a_person()).map(|numbers| numbers.total);
+        let proposal = numbers.filter(|_| row.is_some_and(|row| row.doubts.is_empty()));
+        Final { score, public, adjustments, cell, proposal: proposal.map(Numbers::proposal) }
     }
 
-    fn maximum(&self) -> Option<f64> {
-        self.target.as_ref()?.maximum
+    /// Returns a number for the column, such as `95.00 of 100`.
+    fn written(&self, number: f64) -> String {
+        let most = self.maximum().map(|most| format!(" of {most}")).unwrap_or_default();
+        format!("{number:.2}{most}")
     }
 
-    /// Compares the number for a cell with the instructor's word, and with the cell's present mark.
-    fn review(&self, row: &Row<'_>, number: f64, score: &mut Score, private: &mut Vec<String>) {
-        let number = format!("{number:.2}");
+    /// Compares the numbers for a cell with the instructor's word, and with the cell's present mark.
+    fn review(
+        &self,
+        row: &Row<'_>,
+        numbers: Numbers,
+        score: &mut Score,
+        private: &mut Vec<String>,
+    ) {
+        let [number, proposal] = [numbers.total, numbers.proposal()].map(|n| format!("{n:.2}"));
         if let Some((decision, word)) = row.decision.and_then(|row| Some((row, row.word?))) {
             let accepted = format!("{:.2}", decision.points);
-            if word == Word::Accept && accepted != number {
-                private.push(format!("{accepted} was accepted, but the score is now {number}"));
+            if word == Word::Accept && accepted != number && accepted != proposal {
+                private.push(format!("{accepted} was accepted, but the score is now {proposal}"));
             } else {
                 let what = match word {
                     Word::Accept => "the instructor accepted this result",
@@ -117,14 +141,14 @@ impl Plan<'_> {
         added > room.max(0.0) + 1e-9 || -added > full + 1e-9
     }
 
-    /// Changes the points of a score. Returns their sum before rounding, if it was graded.
+    /// Changes the points of a score. Returns the numbers before rounding, if it was graded.
     fn adjust(
         &self,
         row: &Row<'_>,
         score: &mut Score,
         adjustments: &mut Vec<String>,
         private: &mut Vec<String>,
-    ) -> Option<f64> {
+    ) -> Option<Numbers> {
         score.notes.extend(row.entry.notes.clone());
         if let Some((set, points)) = row.set {
             // A person has decided, so the reasons for a review become notes.
@@ -161,7 +185,8 @@ impl Plan<'_> {
         if row.is_only_marked_late() {
             score.notes.push("Canvas marks it as late; the grader deducted nothing".into());
         }
-        if self.is_implausible(added(row), score) {
+        let (tests, is_odd) = (score.points + score.extra, self.is_implausible(added(row), score));
+        if is_odd {
             private.push(format!("{:+} added points do not fit the scale; check them", added(row)));
         }
         for added in &row.added {
@@ -176,7 +201,10 @@ impl Plan<'_> {
         if row.is_excused && row.set.is_none() {
             score.notes.push("the student is excused, so these points do not count".into());
         }
-        Some(total + 0.0)
+        let limit = self.target.as_ref().and_then(|t| t.maximum.filter(|_| t.is_capped));
+        let [tests, total] =
+            [tests, total].map(|sum| (sum * self.factor()).min(limit.unwrap_or(f64::MAX)) + 0.0);
+        Some(Numbers { tests, total, is_odd })
     }
 
     fn for_students(&self, score: &Score) -> Score {
@@ -186,19 +214,30 @@ impl Plan<'_> {
         }
     }
 
+    /// Returns the score on a student's page, which begins with the gradebook's number if that differs.
+    fn page_of(&self, result: &Final) -> Score {
+        let mut page = result.public.clone();
+        let cell = result
+            .cell
+            .filter(|cell| (cell - page.points).abs() > 0.005 && self.out_of().is_some());
+        page.notes
+            .splice(..0, cell.map(|cell| format!("the gradebook gets {}", self.written(cell))));
+        page
+    }
+
     /// Writes all reports for these records. Returns the final scores.
     pub fn publish(&self, out: &Path, records: &[Score], say: &dyn Fn(&str)) -> Result<Vec<Score>> {
         let finals: Vec<Final> = records.iter().map(|record| self.apply(record)).collect();
-        let (scores, public): (Vec<_>, Vec<_>) =
-            finals.iter().map(|result| (result.score.clone(), result.public.clone())).unzip();
+        let scores: Vec<Score> = finals.iter().map(|result| result.score.clone()).collect();
+        let public: Vec<Score> = finals.iter().map(|result| self.page_of(result)).collect();
         let mut book = self.book.clone();
         let (mut pages, mut marks) = (Vec::new(), BTreeMap::new());
         let records: Vec<Score> = records.iter().map(|record| self.for_students(record)).collect();
-        for (result, record) in finals.iter().zip(&records) {
+        for ((result, record), page) in finals.iter().zip(&records).zip(&public) {
             let Some(row) = self.rows.get(record.id.as_str()) else { continue };
             let is_certain = row.doubts.is_empty() || row.entry.row.is_none();
             if is_certain {
-                pages.push((row.entry, &result.public, record));
+                pages.push((row.entry, page, record));
             }
             if let Some(points) = result.cell.filter(|_| row.entry.row.is_some()) {
                 let history = book.history.entry(record.id.clone()).or_default();
@@ -216,7 +255,13 @@ impl Plan<'_> {
             marks.extend(row.entry.row.map(|at| (at, Mark { points: result.cell, comment })));
         }
         book.save(out)?;
-        report::write_for(out, &scores, &public)?;
+        let column = self.out_of().map(|out_of| Column {
+            most: self.maximum().unwrap_or_else(|| {
+                finals.iter().filter_map(|f| f.cell).fold(out_of, f64::max).ceil()
+            }),
+            cells: finals.iter().map(|result| (result.public.points, result.cell)).collect(),
+        });
+        report::write_for(out, &scores, &public, column.as_ref())?;
         let uploads = self.book.entries.iter().map(|entry| entry.upload.as_str());
         let download = Download::of(self.roster.as_ref(), uploads);
         record::write(&out.join("feedback.zip"), report::feedback::archive(&pages, download)?)?;

@@ -2,7 +2,6 @@
 
 use super::overview::mean_and_median;
 use super::shown;
-use crate::record::{GradingResult, Score};
 
 /// The number of bars. Each covers an equal share of the points.
 const BARS: u32 = 10;
@@ -11,15 +10,13 @@ const STEP: u32 = 38;
 const HEIGHT: u32 = 160;
 const MARGIN: u32 = 20;
 
-/// Renders the final points of the graded submissions, without extra credit.
-pub(super) fn render(scores: &[Score]) -> String {
-    let graded = scores.iter().filter(|score| score.result == GradingResult::Graded);
-    let mut points: Vec<f64> = graded.map(|score| score.points).collect();
+/// Renders the points of the students, of which a full solution gets `worth`.
+pub(super) fn render(mut points: Vec<f64>, worth: f64) -> String {
     points.sort_by(f64::total_cmp);
-    let Some(first) = scores.first().filter(|first| first.worth > 0 && !points.is_empty()) else {
+    if worth <= 0.0 || points.is_empty() {
         return "<p>No submission has points.</p>\n".into();
-    };
-    let edge = |bar: u32| f64::from(first.worth * bar) / f64::from(BARS);
+    }
+    let edge = |bar: u32| (100.0 * worth * f64::from(bar) / f64::from(BARS)).round() / 100.0;
     let mut counts = [0_u32; BARS as usize];
     for points in &points {
         counts[(1..BARS).filter(|bar| edge(*bar) <= *points).count()] += 1;
@@ -43,7 +40,7 @@ pub(super) fn render(scores: &[Score]) -> String {
         shapes += &format!("<text x={} y={}>{}</text>", MARGIN + bar * STEP, floor + 16, edge(bar));
     }
     let (width, (mean, median)) = (2 * MARGIN + BARS * STEP, mean_and_median(&points));
-    let [mean, median] = [mean, median].map(|value| shown::average(value, first.worth));
+    let [mean, median] = [mean, median].map(|value| shown::average(value, worth));
     format!(
         "<svg viewBox=\"0 0 {width} {}\" role=img aria-label=\"The number of students by points\">\n{shapes}\n<path d=\"M{MARGIN} {floor}h{}\" stroke=currentColor></path><text x={} y={}>points</text></svg>\n<p>Mean {mean}, median {median}, of {} with points.</p>\n",
         floor + 40,

@@ -28,11 +28,16 @@ use crate::record::{self, Score, load_times, score_file};
 /// # Errors
 /// A file cannot be written.
 pub fn write(out: &Path, scores: &[Score]) -> Result<()> {
-    write_for(out, scores, scores)
+    write_for(out, scores, scores, None)
 }
 
 /// Works like [`write()`], but makes the files that students get from `public`.
-pub(crate) fn write_for(out: &Path, scores: &[Score], public: &[Score]) -> Result<()> {
+pub(crate) fn write_for(
+    out: &Path,
+    scores: &[Score],
+    public: &[Score],
+    column: Option<&page::Column>,
+) -> Result<()> {
     for score in public {
         let at = score_file(out, &score.id);
         record::write(&at.with_file_name("index.html"), page::submission(score))?;
@@ -48,6 +53,6 @@ pub(crate) fn write_for(out: &Path, scores: &[Score], public: &[Score]) -> Resul
     record::write(&out.join("rules.csv"), marked(table::rules(scores)?))?;
     record::write(&out.join("class.json"), record::json(&overview::Overview::of(scores)))?;
     record::write(&out.join("junit.xml"), junit::render(scores)?)?;
-    record::write(&out.join("index.html"), page::class(scores))?;
+    record::write(&out.join("index.html"), page::class_with(scores, column))?;
     record::write(&out.join("times.csv"), marked(table::times(&load_times(out, scores))?))
 }

@@ -191,6 +191,26 @@ fn conditions(conditions: &Conditions) -> String {
 /// Renders the page of the class: what needs review, the students with the distribution of their
 /// points, the results of each stage, and the hardest rules.
 pub fn class(scores: &[Score]) -> String {
+    class_with(scores, None)
+}
+
+/// The gradebook's column, if it has a scale of its own.
+pub(crate) struct Column {
+    pub most: f64,
+    /// For each score: the course's points without those for other work, and the number to upload.
+    pub cells: Vec<(f64, Option<f64>)>,
+}
+
+/// Works like [`class`], and shows the numbers that will be uploaded.
+pub(crate) fn class_with(scores: &[Score], column: Option<&Column>) -> String {
+    let graded = scores.iter().filter(|score| score.result == GradingResult::Graded);
+    let (points, most) = match column {
+        Some(column) => (column.cells.iter().filter_map(|cell| cell.1).collect(), column.most),
+        None => (
+            graded.map(|score| score.points).collect(),
+            scores.first().map_or(0, |s| s.worth).into(),
+        ),
+    };
     let overview = Overview::of(scores);
     let counts = ["graded", "missing", "refused", "void"].into_iter().filter_map(|word| {
         let count = scores.iter().filter(|score| fate(score) == word).count();
@@ -208,9 +228,12 @@ pub fn class(scores: &[Score]) -> String {
     }
     body += &format!(
         "<div class=beside>\n<section><h2>Students</h2>\n{}</section>\n<section><h2>Distribution</h2>\n{}</section>\n</div>\n",
-        students(scores, &overview),
-        histogram::render(scores)
+        students(scores, &overview, column),
+        histogram::render(points, most)
     );
+    if column.is_some() {
+        body += "<p class=dim>The distribution is that of the column <i>gradebook</i>, which has the numbers to upload.</p>\n";
+    }
     body += "<p class=dim>The points include late days and points by hand. The numbered columns have the tests' points for each stage.</p>\n";
     body += "<h2>Stages</h2>\n<p class=dim>The tests' points of the tested submissions, and how many earned each share of a stage.</p>\n";
     body += "<table><tr><th>stage<th>title<th class=n>mean<th class=n>median<th class=n>0<th class=n>&le;1/4<th class=n>&le;1/2<th class=n>&le;3/4<th class=n>&lt;1<th class=n>all<th></tr>\n";
@@ -253,18 +276,24 @@ fn fate(score: &Score) -> &'static str {
     }
 }
 
-fn students(scores: &[Score], overview: &Overview<'_>) -> String {
+fn students(scores: &[Score], overview: &Overview<'_>, column: Option<&Column>) -> String {
     let ids: String =
         overview.stages.iter().map(|stage| format!("<th class=n>{}", text(stage.id))).collect();
-    let mut table =
-        format!("<table><tr><th>student<th class=n>points<th class=n>extra<th>{ids}</tr>\n");
-    for score in scores {
+    let upload = if column.is_some() { "<th class=n>gradebook" } else { "" };
+    let mut table = format!(
+        "<table><tr><th>student{upload}<th class=n>points<th class=n>extra<th>{ids}</tr>\n"
+    );
+    for (at, score) in scores.iter().enumerate() {
+        let (points, upload) = match column.map(|column| column.cells[at]) {
+            Some((points, Some(cell))) => (points, format!("<td class=n><b>{cell:.2}</b>")),
+            Some((points, None)) => (points, "<td>".into()),
+            None => (score.points, String::new()),
+        };
         let cells = if score.result == GradingResult::Graded {
             let stages =
                 score.stages.iter().map(|stage| format!("<td class=n>{:.2}", stage.points));
             format!(
-                "<td class=n>{:.2}/{}<td class=n>{:.2}<td class=open>{}{}",
-                score.points,
+                "<td class=n>{points:.2}/{}<td class=n>{:.2}<td class=open>{}{}",
                 score.worth,
                 score.extra,
                 if score.needs_a_person() { "review" } else { "" },
@@ -273,7 +302,7 @@ fn students(scores: &[Score], overview: &Overview<'_>) -> String {
         } else {
             format!("<td><td><td class=fail>{}{}", fate(score), "<td>".repeat(score.stages.len()))
         };
-        table += &format!("<tr><td>{}{cells}</tr>\n", link(&score.id));
+        table += &format!("<tr><td>{}{upload}{cells}</tr>\n", link(&score.id));
     }
     table + "</table>\n"
 }

@@ -12,8 +12,8 @@ pub(crate) fn share(share: f64) -> String {
 }
 
 /// Formats a mean or a median of points with two decimals.
-pub(crate) fn average(points: f64, worth: u32) -> String {
-    format!("{:.2}", short_of(points, f64::from(worth), 0.01))
+pub(crate) fn average(points: f64, worth: impl Into<f64>) -> String {
+    format!("{:.2}", short_of(points, worth.into(), 0.01))
 }
 
 /// Keeps a value that is below `most` at least one `step` below it.

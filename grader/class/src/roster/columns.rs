@@ -1,8 +1,9 @@
 //! The titles of a roster's columns, and what each column is used for.
 //!
 //! Titles are compared after [`fold`], so their order, case and punctuation do not matter. A column
-//! that seems to be about lateness, but has no known title, is a *near miss*. Ignoring it would
-//! change points without a sign, so it stops the run.
+//! that may be about lateness, but has no known title, is a *near miss*. Ignoring it would change
+//! points without a sign, so it stops the run. Its title may tell. In a table that a person keeps for
+//! lateness, no title can, so every unknown column with numbers or dates counts.
 
 use super::sheet::{Sheet, fold};
 use super::uploads::Platform;
@@ -112,9 +113,29 @@ pub(super) fn platform(sheet: &Sheet) -> Option<Platform> {
 
 /// Returns the titles of the column with user names on GitHub.
 pub(super) fn github(sheet: &Sheet) -> &'static [&'static str] {
-    // Classroom 50 has the columns `username` and `github_id`.
-    let is_classroom = sheet.column(GITHUB).is_none() && sheet.column(&["githubid"]).is_some();
-    if is_classroom { &["username"] } else { GITHUB }
+    if is_classroom(sheet) { &["username"] } else { GITHUB }
+}
+
+/// Returns true for the roster of Classroom 50, which has the columns `username` and `github_id`.
+pub(super) fn is_classroom(sheet: &Sheet) -> bool {
+    sheet.column(GITHUB).is_none() && sheet.column(&["githubid"]).is_some()
+}
+
+/// Returns true for a table that no platform has exported, and that has a column for lateness.
+pub(super) fn is_kept_for_lateness(sheet: &Sheet) -> bool {
+    let is_exported = platform(sheet).is_some()
+        || sheet.column(&["githubid"]).is_some()
+        || sheet.header.iter().any(|title| title.trim().ends_with("(Real)"));
+    !is_exported && sheet.column(&[LATE, EXTENSION, DELAY, TIME].concat()).is_some()
+}
+
+/// Returns true for a cell such as `2`, `+1 day`, `10/9` or `Fri, Oct 9`.
+pub(super) fn is_number_or_date(cell: &str) -> bool {
+    const NAMES: &str =
+        "jan feb mar apr may jun jul aug sep oct nov dec mon tue wed thu fri sat sun";
+    let cell = fold(cell);
+    cell.starts_with(char::is_numeric)
+        || cell.contains(char::is_numeric) && NAMES.split(' ').any(|name| cell.starts_with(name))
 }
 
 /// Returns the titles of the column with each student's deadline. Only Moodle has one.

@@ -38,6 +38,11 @@ impl Due {
         })
     }
 
+    /// Returns a time in UTC, for comparisons that need no deadline.
+    pub fn epoch() -> Self {
+        Due { at: DateTime::constant(1970, 1, 1, 0, 0, 0, 0), zone: TimeZone::UTC }
+    }
+
     /// Returns the minutes from the deadline to a time, or `None` if the time cannot be read. A
     /// time without an offset is in the deadline's zone.
     pub fn minutes_until(&self, time: &str) -> Option<f64> {

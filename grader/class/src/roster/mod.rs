@@ -57,6 +57,10 @@ pub(crate) struct Student {
     pub is_submitted: bool,
     /// True if the student has uploaded files, but has not submitted them.
     pub is_draft: bool,
+    /// Gradescope's id of the submission, or an empty string.
+    pub submission: String,
+    /// True if the roster describes submissions, but none of this student.
+    pub is_absent: bool,
 }
 
 /// A student or a group.
@@ -134,7 +138,12 @@ impl Roster {
         let columns =
             [id, GROUP, LATE, EXTENSION, STATUS, DELAY, TIME, SUBMISSION, github, deadline]
                 .map(|titles| sheet.column(titles));
+        let facts = sheet.columns(&[TIME, DELAY, SUBMISSION].concat());
+        let role = sheet.column(&["role"]).filter(|_| columns::is_classroom(&sheet));
         for (row, cells) in sheet.rows.iter().enumerate() {
+            if role.is_some_and(|at| !["", "student"].contains(&&*fold(&cells[at]))) {
+                continue;
+            }
             let [id, group, late, extension, status, delay, time, submission, github, deadline] =
                 columns.map(|column| column.map_or("", |at| cells[at].trim()));
             let (name, keys) = (identity.name(cells), identity.keys(cells));
@@ -169,6 +178,10 @@ impl Roster {
                 is_submitted: status.starts_with("Submitted for grading"),
                 is_extended: status.contains("Extension granted"),
                 is_draft: status.starts_with("Draft"),
+                submission: submission.into(),
+                is_absent: status.starts_with("No submission")
+                    || !facts.is_empty()
+                        && facts.iter().all(|at| matches!(cells[*at].trim(), "" | "-")),
                 label,
                 name,
             };
@@ -193,6 +206,11 @@ impl Roster {
             similar.len() - 1
         });
         similar[at].rows.insert(row);
+    }
+
+    /// Returns true if the instructor keeps a column for late days.
+    pub fn has_late_days(&self) -> bool {
+        self.sheet.column(LATE).is_some()
     }
 
     /// Returns the students with this name.

@@ -12,6 +12,7 @@ use super::Roster;
 use super::columns::{self, END_OF_LINE, FEEDBACK, POINTS, STATUS, assignment, has_grades};
 use super::sheet::{Sheet, fold, number};
 use super::uploads::Platform;
+use crate::text::BOM;
 
 /// The start of the comments that the grader writes.
 const COMMENT: &str = "Grader: ";
@@ -194,9 +195,10 @@ impl Roster {
 
     /// Returns the unused columns that seem to be about lateness, and that have entries.
     pub fn near_misses(&self, target: Option<&Target>) -> Vec<&str> {
-        let uses = columns::uses(&self.sheet);
+        let (uses, is_by_hand) =
+            (columns::uses(&self.sheet), columns::is_kept_for_lateness(&self.sheet));
         let is_miss = |(at, title): &(usize, &String)| {
-            let mut cells = self.students.keys().map(|row| self.sheet.rows[*row][*at].trim());
+            let cells = || self.students.keys().map(|row| self.sheet.rows[*row][*at].trim());
             // Canvas and Brightspace name their totals after the instructor's categories.
             let is_total =
                 [" Score", " Points", " Grade", "ator"].iter().any(|e| title.ends_with(e));
@@ -204,8 +206,9 @@ impl Roster {
                 && target.is_none_or(|target| target.column != Some(*at))
                 && !has_grades(title)
                 && !(is_total && self.platform.is_some())
-                && columns::is_near_miss(title)
-                && cells.any(|cell| !matches!(cell, "" | "-"))
+                && self.maximum_column() != Some(*at)
+                && (columns::is_near_miss(title) && cells().any(|cell| !matches!(cell, "" | "-"))
+                    || is_by_hand && cells().any(columns::is_number_or_date))
         };
         self.sheet.header.iter().enumerate().filter(is_miss).map(|(_, t)| t.as_str()).collect()
     }
@@ -254,7 +257,18 @@ impl Roster {
             }
         }
         sheet.rows.retain(|row| row.iter().any(|cell| !cell.is_empty()));
-        sheet.render(&sheet.columns(&[FEEDBACK, &["gradingnotes"]].concat()))
+        let mut bytes = sheet.render(&sheet.columns(&[FEEDBACK, &["gradingnotes"]].concat()))?;
+        // Canvas takes the byte-order mark for the start of the first title, and refuses a quote there.
+        let (title, is_canvas) = (&sheet.header[0], self.platform == Some(Platform::Canvas));
+        let quoted = format!("{BOM}\"{title}\"");
+        if is_canvas
+            && CANVAS.contains(&&*fold(title))
+            && !title.contains([',', ';'])
+            && bytes.starts_with(quoted.as_bytes())
+        {
+            bytes.splice(..quoted.len(), format!("{BOM}{title}").into_bytes());
+        }
+        Ok(bytes)
     }
 }
 

@@ -149,14 +149,15 @@ fn brightspace(name: &str) -> Option<Upload<'_>> {
     })
 }
 
-fn gradescope(name: &str) -> Option<Upload<'_>> {
+pub(crate) fn gradescope(name: &str) -> Option<Upload<'_>> {
     let number = name.strip_prefix("submission_").filter(|number| is_number(number))?;
     Some(Upload { platform: Some(Platform::Gradescope), number, ..Upload::default() })
 }
 
-/// Returns true for the files in which Brightspace and Gradescope describe their downloads.
+/// Returns true for the files in which Brightspace, Gradescope and Classroom 50 describe their downloads.
 pub(crate) fn is_index(name: &str, all: &[String]) -> bool {
-    name == METADATA || name == "index.html" && all.iter().any(|name| brightspace(name).is_some())
+    [METADATA, "scores.csv"].contains(&name)
+        || name == "index.html" && all.iter().any(|name| brightspace(name).is_some())
 }
 
 /// The students and the time of each submission in Gradescope's export, by the submission's id.

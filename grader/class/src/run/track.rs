@@ -33,6 +33,8 @@ pub(super) struct Running<'a> {
     pub say: &'a dyn Fn(&str),
     /// The time at which no more submissions are built or tested.
     pub end: Option<Instant>,
+    /// The secret for the sheets of the conversations, if the run makes them.
+    pub conversations: Option<&'a [u8]>,
     /// The number of entries of this run.
     pub entries: usize,
     pub counts: Counts,
@@ -70,7 +72,10 @@ impl Running<'_> {
         checks::hide_control(plan)?;
         checks::try_walls(&workshop, plan, &book.table_paths, say)?;
         let private = hash_of_private_tests(&workshop.workspace)?;
-        let confidential = !plan.hidden.is_empty() || !private.is_empty() || book.is_confidential();
+        let confidential = !plan.hidden.is_empty()
+            || !private.is_empty()
+            || book.is_confidential()
+            || self.conversations.is_some();
         if workshop.sandbox.kind == Kind::Uid && confidential {
             // Otherwise a submission could read the hidden seeds and the roster in the reports.
             set_mode(&plan.out, 0o700)?;
@@ -117,6 +122,7 @@ impl Running<'_> {
             checks::control(&mut grading, plan, say)?;
             progress.cancel_at(self.end);
             self.grade_entries(&grading, entries)?;
+            self.prepare_conversations(&grading, entries)?;
             progress.cancel_at(None);
         }
         Ok(grading.blank("", GradingResult::Graded))
@@ -167,6 +173,28 @@ impl Running<'_> {
             record::write(&kept.with_file_name("times.json"), record::json(&times))?;
             self.counts.graded += 1;
             self.report(&score, times.total);
+        }
+        Ok(())
+    }
+
+    fn prepare_conversations(&self, grading: &Grading<'_>, entries: &[&Entry]) -> Result<()> {
+        let Some(secret) = self.conversations else { return Ok(()) };
+        let intake = grading.workshop.intake(&grading.stages)?;
+        for (at, entry) in (1..).zip(entries) {
+            if let Ok(accepted) = intake.read(entry)
+                && grading.prepare_conversation(
+                    &entry.id,
+                    &accepted.sources,
+                    secret,
+                    &self.plan.out,
+                )?
+            {
+                (self.say)(&format!(
+                    "{at:>4}/{}  {}  has a new sheet of questions\n",
+                    entries.len(),
+                    entry.id
+                ));
+            }
         }
         Ok(())
     }

@@ -140,9 +140,14 @@ fn points_by_hand_reach_the_column_exactly() {
     }
     class.write("list.csv", "name,late days,group\nann,1,\nbo,1,\ncy,,team\ndi,,team\ned,,\n");
     class.write("set.csv", "student,points,reason\nbo,33.33 of 70,appeal\ncy,5/10,appeal\n");
-    class
-        .write("report.csv", "student,points,reason\nann,12,report\nteam,+3,report\ned,9,report\n");
-    class.write("oral.csv", "student,points,reason\nann,-0.5,oral exam\nbo,1,oral exam\n");
+    class.write(
+        "report.csv",
+        "student,points,reason\nann,12,report\nbo,0,report\nteam,+3,report\ned,9,report\n",
+    );
+    class.write(
+        "oral.csv",
+        "student,points,reason\nann,-0.5,oral exam\nbo,1,oral exam\nteam,0,oral exam\n",
+    );
     let options = "--no-sandbox --roster ../list.csv --out-of 70 --override ../set.csv --add ../report.csv --add ../oral.csv";
     class.grade(&Vec::from_iter(options.split(' '))).ends(1).says("review: ed: missing");
     let points = |out: &str| {
@@ -236,4 +241,90 @@ fn a_lab_section_does_not_make_partners() {
     }
     class.run(&["unpack", "../in", "../one", "--roster", "../list.csv"]).ends(0);
     assert_eq!(class.read("one/.partners"), "cy\tdi\n");
+}
+
+#[test]
+fn absent_points_by_hand_are_not_zero() {
+    let class = Class::new();
+    let roster = "Student,ID,SIS Login ID,P (7)\nPoints Possible,,,100\nA,1,a,\nB,2,b,\nC,3,c,EX";
+    let run = |out_of: &str, rows: [&str; 2]| {
+        for (file, rows) in ["oral.csv", "report.csv"].iter().zip(rows) {
+            class.write(file, format!("student,points,reason\n{rows}"));
+        }
+        let options = ["--out-of", out_of, "--add", "../oral.csv", "--add", "../report.csv"];
+        plan(&class, roster, &["a.zip", "b.zip", "c.zip"], &options)
+    };
+    run("50", ["a,45,oral", ""])
+        .ends(1)
+        .says("review: B (b): oral.csv has no points")
+        .says("doubt: B (b)\n");
+    run("50", ["a,45,oral\nb,0,oral", "b,3,report"])
+        .ends(1)
+        .says("A (a): report.csv has no points");
+    run("100", ["a,,oral", ""]).ends(1).says("A (a): oral.csv has no points");
+    // A bonus and a penalty are exceptions.
+    run("100", ["a,2,bonus", ""]).ends(0);
+    run("50", ["a,45,oral\nb,0,oral", "b,-3,late report"]).ends(0);
+}
+
+#[test]
+fn a_roster_that_is_older_than_the_download_is_not_believed() {
+    let class = Class::new();
+    let moodle = "Identifier,Name,Grade,Maximum Grade";
+    let gradescope = "name,Total Score,Max Points,Submission ID,Submission Time";
+    let metadata =
+        "submission_8:\n  :submitters:\n  - :name: A\n  :created_at: 2026-10-07 10:00:00 Z\n";
+    for (header, row, file, why) in [
+        (
+            &*format!("{moodle},Status"),
+            "1,A,,10,No submission - Assignment is overdue",
+            "A.zip",
+            "lists no",
+        ),
+        (&format!("{moodle},Last modified (submission)"), "1,A,,10,-", "A.zip", "lists no"),
+        (gradescope, "A,,10,,", "submission_8", "lists no"),
+        (gradescope, "A,,10,7,", "submission_8", "lists another"),
+        (gradescope, "A,,10,8,2026-10-07 10:00:00 -0600", "submission_8", "lists another"),
+        (
+            "name,Submission Time",
+            "A,2026-10-05 10:00",
+            "P_A_attempt_2026-10-07-10-00-00_w.zip",
+            "lists another",
+        ),
+        ("Student,ID,SIS Login ID", "A,1,a", "a_LATE_1_9_w.zip", "Canvas marks it as late; enter"),
+    ] {
+        let run = |days: &str| {
+            let roster = format!("{header},late days\n{row},{days}");
+            plan(&class, &roster, &[file], &[]);
+            class.write("in/submission_metadata.yml", metadata);
+            class.write("old.csv", roster);
+            class.grade(&["--plan", "--roster", "../old.csv"])
+        };
+        run("").ends(1).says(why);
+        run("2").ends(0).says("2 d, -20%");
+    }
+}
+
+#[test]
+fn a_list_with_late_days_has_no_unknown_numbers() {
+    let class = Class::new();
+    for cell in ["2", "+1 day", "10/9", "\"Fri, Oct 9\""] {
+        let ran = plan(&class, &format!("name,late days,Mercy\na,3,{cell}"), &["a.zip"], &[]);
+        ran.ends(2).complains("\"Mercy\" seems to be about lateness");
+        plan(&class, &format!("name,Mercy\na,{cell}"), &["a.zip"], &[]).ends(0);
+    }
+    plan(&class, "name,late days,Room,points\na,3,B2,7", &["a.zip"], &[]).ends(0);
+}
+
+#[test]
+fn the_tables_of_gradescope_and_classroom_are_understood() {
+    let class = Class::new();
+    let roster = "username,github_id,role,late days\nada,1,student,\nprof,2,teacher,";
+    plan(&class, roster, &["kv-ada", "scores.csv"], &[])
+        .ends(0)
+        .says("1 student, and 1 submission");
+    let roster = "name,Total Score,Max Points,Submission ID\nA,8,8,7";
+    plan(&class, roster, &["submission_7"], &["--out-of", "50"])
+        .ends(2)
+        .complains("exceeds the 8 points");
 }

@@ -68,6 +68,7 @@ Núñez, José,13,009,jose,A,
 Student, Test,14,,abc,A,
 ";
     assert_eq!(unquoted(&class.read("out/roster.csv")), filled);
+    assert!(class.read("out/roster.csv").starts_with("\u{feff}Student,\"ID\","));
     assert_eq!(feedback(&class, "out"), [imitation, "mullerzoe_11_501_feedback.html"]);
     assert!(class.read("out/class.csv").contains("Canvas marks it as late"));
 }
@@ -276,14 +277,27 @@ fn a_score_in_doubt_reaches_its_cell_only_when_it_is_accepted() {
             &["--out-of", "80", "--add", "../add.csv", "--override", "../set.csv"],
         )
     };
-    run(1, "b,180,report", "").ends(1).says("b: +180 added points do not fit");
+    run(1, "a,0,report\nb,180,report", "").ends(1).says("b: +180 added points do not fit");
     assert_eq!(marks(&class), "72.00|||");
     let decisions = "b,accept 101,bonus\nc,accept 0,checked\nd,accept 110,checked";
-    let ran = run(0, "a,18,report\nb,21,report", decisions);
+    let ran = run(0, "a,18,report\nb,21,report\nc,0,report\nd,0,report", decisions);
     ran.ends(0).says("report; no longer applies: 1 day late");
     assert_eq!(marks(&class), "98.00|101.00|0.00|110.00");
     let page = class.read("out/submissions/a/index.html");
     assert!(page.contains("<b>10.00</b> of 10") && page.contains("98.00 of 100"), "{page}");
-    run(0, "b,210,report", decisions).ends(1).says("101.00 was accepted, but the score is now 290");
+    let page = class.read("out/index.html");
+    assert!(
+        page.contains("<b>98.00</b><td class=n>10.00/10") && page.contains("Mean 77.25"),
+        "{page}"
+    );
+    let ran = run(0, "a,0,report\nb,210,report\nc,0,report\nd,0,report", decisions);
+    ran.ends(1).says("101.00 was accepted, but the score is now 290");
     assert_eq!(marks(&class), "80.00||0.00|110.00");
+    assert!(class.read("out/submissions/a/index.html").contains("the gradebook gets 80.00 of 100"));
+    // The acceptance of c's tests outlasts new points, but does not vouch for them.
+    run(0, "a,0,report\nb,21,report\nc,15,report\nd,0,report", decisions).ends(0);
+    assert_eq!(marks(&class), "80.00|101.00|15.00|110.00");
+    run(0, "a,0,report\nb,21,report\nc,150,report\nd,0,report", decisions)
+        .ends(1)
+        .says("c: no test passes");
 }

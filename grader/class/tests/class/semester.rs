@@ -16,25 +16,39 @@ const PAGE: &str = include_str!("../../../../docs/src/semester.md");
 
 /// Sends `cargo grade` to the programs of this clone, because the toy course has no grader.
 const CARGO: &str = r#"
-cargo() { shift; if [ "$1" = class ]; then shift; "$CLASS" "$@"; else "$AUTHOR" "$@"; fi; }
+cargo() {
+    shift
+    case "$*" in
+    *--own-raft*) ;; # The toy course has one track.
+    class*) shift; "$CLASS" "$@" || [ $? = 1 ] ;; # José always needs a review.
+    *) "$AUTHOR" "$@" ;;
+    esac
+}
 "#;
 
-/// The part of the students and the platform. Ada solves everything. Bo fails the first assignment
-/// in part, and takes the checkpoint.
+/// The part of the students and of Canvas. Ada solves everything. Zoë fails the first assignment in
+/// part, and takes the checkpoint; she is a day late. José hands in nothing.
 const STUDENTS: &str = r#"
 mkdir $A/download
-for student in ada bo; do (
-    [ $N = 2 ] || cp -r $A/starter ../$student
+for student in byronada_11 mullerzoe_LATE_12; do (
+    [ $N = 2 ] || cp -r ../starter ../$student
     cd ../$student
-    case $N$student in
-    2ada) cargo grade upgrade $A/starter ;;
-    2bo) cargo grade upgrade $A/checkpoint --checkpoint ;;
-    esac
-    cp ../$N$student.rs kv/src/lib.rs
-    cargo grade pack $A/download/$student.zip
+    [ $N = 1 ] || cargo grade upgrade $A/checkpoint --checkpoint --keep-passing
+    cp ../$N${student%%_*}.rs kv/src/lib.rs
+    cargo grade pack $A/download/${student}_90_submission.zip
 ) done
-printf 'student\nada\nbo\n' > $A/export.csv
-printf 'student,points,reason\nada,45,oral\nbo,30,oral\n' > $A/oral.csv
+cat > $A/export.csv <<END
+Student,ID,SIS Login ID,Section,Assignment 1 (71),Assignment 2 (72),late days
+    Points Possible,,,,100,100,
+"Byron, Ada",11,ada,A,,,
+"Müller, Zoë",12,zoe,A,,,1
+"Núñez, José",13,jose,A,,,
+END
+"#;
+
+/// The instructor's part. The first upload lacks Zoë's conversation.
+const CONVERSATIONS: &str = r#"
+sed -i '/Ada/s/""/45/' $A/report/oral.csv
 "#;
 
 #[test]
@@ -49,14 +63,28 @@ fn the_commands_of_the_page_lead_to_the_upload() {
             .success()
     );
     let class = Class::new();
-    for (file, code) in [("1ada", ""), ("1bo", "return None;"), ("2ada", ""), ("2bo", "")] {
-        class.write(&format!("{file}.rs"), &class.with_get(code)["kv/src/lib.rs"]);
+    let right = "if key.is_empty() { return None; }";
+    for (file, code) in [
+        ("1byronada", right),
+        ("1mullerzoe", "return None;"),
+        ("2byronada", right),
+        ("2mullerzoe", ""),
+    ] {
+        let text = String::from_utf8(class.with_get(code)["kv/src/lib.rs"].clone()).unwrap();
+        let lines = text.lines().filter(|line| !line.contains(" SOLUTION"));
+        class.write(&format!("{file}.rs"), lines.flat_map(|line| [line, "\n"]).collect::<String>());
     }
-    let mut blocks: Vec<&str> =
+    let blocks: Vec<&str> =
         PAGE.split("```sh\n").skip(1).filter_map(|b| b.split("```").next()).collect();
-    blocks.insert(2, STUDENTS);
-    for (number, bo) in [(1, "bo,55.00"), (2, "bo,80.00")] {
-        let script = CARGO.to_owned() + &blocks.concat().replacen("N=1", &format!("N={number}"), 1);
+    let [hand_out, begin, checkpoint, grade, upload, appeal] = blocks[..] else {
+        panic!("{blocks:?}")
+    };
+    for (number, zoe) in [(1, "52.50"), (2, "75.00")] {
+        let rest = "sed -i '/Zoë/s/\"\"/30/' $A/report/oral.csv\n";
+        let first = if number == 1 { [hand_out, begin] } else { [begin, checkpoint] }.concat();
+        let script =
+            [CARGO, &first, STUDENTS, grade, CONVERSATIONS, upload, rest, upload, appeal].concat();
+        let script = script.replacen("N=1", &format!("N={number}"), 1);
         let mut shell = Command::new("bash");
         shell.args(["-exc", &script]).current_dir(class.path("course"));
         shell.envs(class.command(&[]).get_envs().filter_map(|(name, value)| Some((name, value?))));
@@ -64,11 +92,24 @@ fn the_commands_of_the_page_lead_to_the_upload() {
         let done = shell.env("AUTHOR", clone.target().join("debug/grade-author")).output().unwrap();
         let said = String::from_utf8([done.stdout, done.stderr].concat()).unwrap();
         assert!(done.status.success(), "{said}");
-        for part in ["min left", "0 of 2 records are new", "identical to the earlier record"] {
+        for part in [
+            "min left",
+            "0 of 3 records are new",
+            "identical to the earlier record",
+            "review: Núñez, José (jose): missing",
+            "review: Müller, Zoë (zoe): oral.csv has no points",
+        ] {
             assert!(said.contains(part), "no {part:?} in {said}");
         }
-        let roster = class.read(&format!("assignment-{number}/report/roster.csv")).replace('"', "");
-        assert!(roster.contains("ada,95.00") && roster.contains(bo), "{roster}");
+        assert_eq!(said.matches("passes, and stays").count(), number - 1, "{said}");
+        let read =
+            |file: &str| class.read(&format!("assignment-{number}/report/{file}")).replace('"', "");
+        let roster = read("roster.csv");
+        for row in ["ada,A,95.00\r", &format!("zoe,A,{zoe}\r"), "jose,A,\r"] {
+            assert!(roster.contains(row), "no {row} in {roster}");
+        }
+        let sheet = read("submissions/Byron, Ada (ada)/conversation.txt");
+        assert_eq!(sheet.contains("checks `key.is_empty()`"), number == 1, "{sheet}");
     }
 }
 

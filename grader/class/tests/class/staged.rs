@@ -21,7 +21,9 @@ fn walk(scope: Scope, options: &[&str], missed: &str) {
     let work = Workspace::find(&work).unwrap();
     let course = work.course().unwrap();
     grader::student::pack::pack(&work, &course, &inbox.join("whole.zip")).unwrap();
-    let folders = work.student_folders(&course).unwrap();
+    let (mut folders, graded) =
+        (work.student_folders(&course).unwrap(), course.select(&[]).unwrap());
+    folders.retain(|package, _| graded.iter().any(|stage| stage.package == *package));
     let is_staged = |path: &str| folders.values().any(|f| path.starts_with(&format!("{f}/src/")));
     files.retain(|path, _| path == "grader/base.json" || is_staged(path));
     tree::write(&inbox.join("partial"), &files).unwrap();

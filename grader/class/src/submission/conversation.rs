@@ -1,0 +1,64 @@
+//! Prepares the conversation with a student: a sheet of [questions](author::viva) about their code.
+//!
+//! The answers come from running that code and changed copies of it, in the sandbox of the grading.
+//! The seed hashes the secret and the student, so that nobody can prepare for the questions.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::Result;
+use author::viva;
+use grader::model::course::Stage;
+use grader::model::tree::Files;
+
+use super::Grading;
+use crate::builder::Base;
+use crate::record::{self, GradingResult};
+use crate::seeds;
+use crate::text::printable;
+
+impl Grading<'_> {
+    /// Writes a student's sheet, unless the report has the one for these sources and this secret.
+    /// Returns true if it is new.
+    pub(crate) fn prepare_conversation(
+        &self,
+        id: &str,
+        files: &Files,
+        secret: &[u8],
+        out: &Path,
+    ) -> Result<bool> {
+        let path = record::score_file(out, id).with_file_name("conversation.txt");
+        let draw = seeds::hash([secret, b"conversation", id.as_bytes()]);
+        let inputs = [&draw, &self.conditions.rules].into_iter().chain(&self.conditions.stages);
+        let stamp =
+            seeds::hash(inputs.map(String::as_bytes).chain(files.values().map(Vec::as_slice)));
+        let title = format!("Questions for {id}, sheet {stamp:.8}\n");
+        if fs::read_to_string(&path).is_ok_and(|old| old.starts_with(&title)) {
+            return Ok(false);
+        }
+        let build = |stage: &Stage, files: &Files| {
+            let (sources, mut unused) =
+                (self.workshop.sort(files).0, self.blank(id, GradingResult::Graded));
+            for base in [Base::Ours, Base::Own] {
+                if let Ok(ready) = self.attempt(base, &stage.package, &sources, &mut unused)? {
+                    return Ok(Some(self.programs(stage, &ready.subject)));
+                }
+                if self.workshop.below(&stage.package).is_empty() {
+                    break;
+                }
+            }
+            Ok(None)
+        };
+        let course = (&self.workshop.workspace, &self.workshop.course, &self.stages[..]);
+        let seed = seeds::draw(draw.as_bytes(), 1)[0];
+        let sheet = viva::sheet(course, files, (&build, &self.runner), seed, self.progress);
+        self.workshop.clean()?;
+        // A sheet that the time limit has cut short must not count as made.
+        if self.progress.is_cancelled() {
+            return Ok(false);
+        }
+        let lines: String =
+            sheet?.lines().map(|line| printable(&line.replace('\t', "    ")) + "\n").collect();
+        record::write(&path, title + &lines).map(|()| true)
+    }
+}
