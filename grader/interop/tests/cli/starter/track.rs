@@ -55,7 +55,7 @@ impl Student {
         has(&self.grades("hint", 0), &["hole 2AA.votes"]);
         // A milestone that is written and wrong still fails.
         self.writes(&["2AA.timer"], &[(ANSWER_VOTE, "self.vote = None;")]);
-        has(&self.grades("2aa", 1), &["failed: stage2aa::vote::", "hole    2AA.votes"]);
+        has(&self.grades("2aa", 1), &["failed: stage2aa::vote::", "hole    a guess: 2AA.votes in"]);
     }
 
     fn uses_a_hash_table(&self) {
