@@ -48,7 +48,7 @@ pub fn check(workspace: &Workspace) -> Result<Vec<Complaint>> {
         missed: BTreeSet::new(),
     };
     checker.unique_names();
-    for stage in course.stages.iter().filter(|stage| !stage.is_on_request()) {
+    for stage in course.stages.iter().filter(|stage| !stage.is_on_request() || !stage.extra) {
         checker.stage(stage);
         checker.guides(stage)?;
     }
