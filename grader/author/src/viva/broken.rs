@@ -14,11 +14,15 @@ use super::{Exam, Own, Question};
 /// The number of conditions to try. Some changes have no effect that a test can see.
 const TRIES: usize = 6;
 
-pub(super) fn ask(exam: &Exam<'_>) -> Result<Question> {
-    let mut places: Vec<(&Own<'_>, Condition)> = Vec::new();
-    for own in &exam.own {
-        places.extend(conditions(exam.text(own), own).into_iter().map(|c| (own, c)));
-    }
+/// Conditions that no question has used.
+pub(super) struct Places<'e, 'a>(Vec<(&'e Own<'a>, Condition)>);
+
+pub(super) fn conditions_of<'e, 'a>(exam: &'e Exam<'a>) -> Places<'e, 'a> {
+    let of = |own: &'e Own<'a>| conditions(exam.text(own), own).into_iter().map(move |c| (own, c));
+    Places(exam.own.iter().flat_map(of).collect())
+}
+
+pub(super) fn ask(exam: &Exam<'_>, Places(places): &mut Places<'_, '_>) -> Result<Question> {
     if places.is_empty() {
         bail!("none of the written holes has a condition");
     }

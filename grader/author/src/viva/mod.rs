@@ -6,7 +6,7 @@
 //! answer is the real behaviour, not an assumption.
 //!
 //! - [*What is sent next?*](next) Runs a passing test with a trace, and stops the trace where a
-//!   message or a call arrives.
+//!   message arrives. A project without messages gets the next question twice instead.
 //! - [*Which rule breaks?*](broken) Negates a condition in a hole that the student wrote, and runs
 //!   the stage's tests.
 //! - [*What would users see?*](users) Describes a mistake of the zoo in a function that the student
@@ -211,7 +211,11 @@ impl Exam<'_> {
     /// Returns the questions, and the reasons for those that cannot be made.
     fn ask(&self) -> (Vec<Question>, Vec<String>) {
         let (mut questions, mut left_out) = (Vec::new(), Vec::new());
-        for made in [next::ask(self), broken::ask(self), users::ask(self)] {
+        let mut conditions = broken::conditions_of(self);
+        let first = next::ask(self);
+        let second = broken::ask(self, &mut conditions);
+        let first = first.or_else(|why| broken::ask(self, &mut conditions).map_err(|_| why));
+        for made in [first, second, users::ask(self)] {
             match made {
                 Ok(question) => questions.push(question),
                 Err(why) => left_out.push(format!("{why:#}")),

@@ -1,5 +1,5 @@
 //! *What is sent next?* Runs a passing test with a trace. Stops the trace where a message arrives
-//! at a node that answers it at once. A test without a network is stopped at a call instead.
+//! at a node that answers it at once.
 
 use anyhow::{Context, Result, bail};
 use grader::grading::grade::Programs;
@@ -13,7 +13,7 @@ use super::{Exam, Question};
 const BEFORE: usize = 14;
 
 /// The number of tests to try for a trace.
-const TRIES: u64 = 8;
+const TRIES: u64 = 4;
 
 pub(super) fn ask(exam: &Exam<'_>) -> Result<Question> {
     let mut stages: Vec<_> = exam.own.iter().map(|own| own.stage).collect();
@@ -29,7 +29,7 @@ pub(super) fn ask(exam: &Exam<'_>) -> Result<Question> {
             }
         }
     }
-    bail!("no test was found that passes and writes a trace with messages or calls");
+    bail!("no test was found that passes and writes a trace with messages");
 }
 
 fn stop_somewhere(exam: &Exam<'_>, programs: &Programs, test: &Test) -> Result<Option<Question>> {
@@ -50,7 +50,7 @@ fn stop_somewhere(exam: &Exam<'_>, programs: &Programs, test: &Test) -> Result<O
     let stops: Vec<(usize, Vec<String>)> =
         (0..lines.len()).filter_map(|at| Some((at, answered(&lines, at)?))).collect();
     if stops.is_empty() {
-        return Ok(stop_at_call(exam, test, seed, &lines));
+        return Ok(None);
     }
     let (at, sent) = &stops[exam.draw(7, stops.len())];
     let node = lines[*at]["n"].as_u64().context("the trace has a delivery without a node")?;
@@ -70,35 +70,6 @@ fn stop_somewhere(exam: &Exam<'_>, programs: &Programs, test: &Test) -> Result<O
         show: shown[from..].to_vec(),
         answer,
     }))
-}
-
-/// Asks for the answer to one of the last calls, because earlier ones only prepare the scene.
-fn stop_at_call(exam: &Exam<'_>, test: &Test, seed: u64, lines: &[Value]) -> Option<Question> {
-    let calls = lines.iter().filter(|line| line["k"] == "exchange");
-    let mut calls: Vec<(&str, Vec<&str>)> = calls
-        .filter_map(|line| {
-            let effects =
-                line["effects"].as_array().into_iter().flatten().filter_map(Value::as_str);
-            Some((line["input"].as_str()?, effects.collect()))
-        })
-        .collect();
-    // A student cannot know the state after calls that the sheet does not show.
-    calls.truncate(BEFORE);
-    let stops = (1..calls.len()).rev().filter(|at| !calls[*at].1.is_empty());
-    let stops: Vec<usize> = stops.take(2).collect();
-    let at = *stops.get(exam.draw(7, stops.len()))?;
-    let tell = |(input, effects): &(&str, Vec<&str>)| {
-        [format!("call    {input}"), format!("answer  {}", effects.join("; "))]
-    };
-    let mut show: Vec<String> = calls[..=at].iter().flat_map(tell).collect();
-    let answer = show.pop()?;
-    Some(Question {
-        ask: format!(
-            "This is the start of a run of your code (seed {seed}). What does it answer to the last call, and which of your lines decide that?"
-        ),
-        show,
-        answer: vec![format!("This was tested, in {}. Its rule: {}", test.name, test.rule), answer],
-    })
 }
 
 /// Returns the messages that the node sends between the delivery in line `at` and its next input.
