@@ -71,6 +71,18 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
+    /// Makes the next round sync the data, even if nothing has changed. That frees the old pages
+    /// which a reader has kept through the last sync.
+    #[cfg(feature = "server")]
+    pub(super) fn sync_again(&mut self) {
+        let mut all = self.replicas.iter();
+        if let Some((region, _)) = all.find(|(_, r)| r.is_initialised() && !r.peer.is_installing())
+        {
+            self.unsynced_regions.insert(*region);
+            self.writes.unsynced.add(self.config.flush_bytes, self.now);
+        }
+    }
+
     /// Returns true if applied data is on its way to a sync.
     #[cfg(feature = "server")]
     pub(super) fn is_writing_data(&self) -> bool {

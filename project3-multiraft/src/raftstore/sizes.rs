@@ -102,6 +102,19 @@ impl<N: MembershipNode> MultiStore<N> {
         self.replicas.iter().find(|(_, replica)| is_stuck(replica)).map(|(&region, _)| region)
     }
 
+    /// Returns true if a scan is running, or waits for the worker.
+    #[cfg(feature = "server")]
+    pub(super) fn is_scanning(&self) -> bool {
+        self.replicas.values().any(|replica| replica.scan.is_running)
+    }
+
+    /// Keeps the patrol from starting a scan in the next tick.
+    #[cfg(feature = "server")]
+    pub(super) fn postpone_patrol(&mut self) {
+        let resumes_at = &mut self.upkeep.scan_position.resumes_at;
+        *resumes_at = (self.ticks + 2).max(*resumes_at);
+    }
+
     /// Measures the next region whose size may be outdated, if it is time.
     pub(super) fn tick_patrol(&mut self) {
         if self.ticks < self.upkeep.scan_position.resumes_at {

@@ -77,6 +77,8 @@ pub(super) struct Driver {
     pub(super) commits: Commits,
     pub(super) space: Space,
     pub(super) intake: Intake,
+    /// True if a scan or a count kept old pages of a nearly full disk at the last tick.
+    pub(super) had_reader: bool,
     pub(super) counts: watch::Sender<Counts>,
     pub(super) links: Links,
     pub(super) ticks: u64,
@@ -144,11 +146,7 @@ impl Driver {
             self.store.snapshot_progress(to);
         }
         self.store.tick(now)?;
-        self.space.check(self.store.peers().map(|(_, peer)| peer.log_bytes()).sum());
-        if self.space.level.is_some() {
-            self.store.save_space(self.space.log_budget());
-        }
-        self.intake.tick(&self.space, self.store.is_writing_data(), || self.store.is_synced());
+        self.tick_space();
         self.ticks += 1;
         let duties = self.stopping.is_stopped().then(|| self.store.hand_over_all());
         if duties.is_some() || self.ticks.is_multiple_of(TOLD_TICKS) {
@@ -156,6 +154,26 @@ impl Driver {
             self.count(sending, duties);
         }
         Ok(())
+    }
+
+    /// Measures the disk, and decides whether waiting writes may go on; see [`Intake`].
+    fn tick_space(&mut self) {
+        self.space.check(self.store.peers().map(|(_, peer)| peer.log_bytes()).sum());
+        let is_short = self.space.level.is_some();
+        let is_scanning = is_short && self.store.is_scanning();
+        let has_reader = is_scanning || self.space.is_counting();
+        if std::mem::replace(&mut self.had_reader, has_reader) && !has_reader {
+            self.store.sync_again();
+        }
+        if is_short {
+            self.store.save_space(self.space.log_budget());
+        }
+        // Writes wait for a whole scan, but not for a whole count, which reads all regions.
+        let is_busy = is_scanning || self.store.is_writing_data();
+        self.intake.tick(&self.space, is_busy, || !has_reader && self.store.is_synced());
+        if is_short && self.intake.must_wait(&self.space) {
+            self.store.postpone_patrol();
+        }
     }
 
     fn count(&self, sending: usize, duties: Option<usize>) {

@@ -3,6 +3,8 @@
 //! The disk is measured once in a tick, and a burst must not use it up before then. Even a delete
 //! copies a page for each key, and the old page is free only after a sync. So the store adds up the
 //! space that its accepted writes may take, and lets further ones wait at a quarter of its room.
+//! A reader keeps the old pages through a sync. So the writes also wait for the store's own scans,
+//! and for one more sync after them.
 //!
 //! A leader with space accepts writes that a follower cannot store. The follower must neither skip
 //! an entry nor acknowledge one that it lacks. But Raft allows any message to be lost. So a full
@@ -62,18 +64,14 @@ pub(super) struct Intake {
 }
 
 impl Intake {
-    /// Handles a tick. `is_synced` returns true if all accepted writes are in the data's file.
-    pub(super) fn tick(
-        &mut self,
-        space: &Space,
-        is_writing: bool,
-        is_synced: impl FnOnce() -> bool,
-    ) {
+    /// Handles a tick. `is_synced` returns true if all accepted writes are in the data's file, and
+    /// their old pages are free.
+    pub(super) fn tick(&mut self, space: &Space, is_busy: bool, is_synced: impl FnOnce() -> bool) {
         self.ticks += 1;
         if space.level.is_none() || is_synced() || self.ticks - self.last_open >= SYNC_TICKS {
             self.pending = 0;
         }
-        if is_writing || !self.must_wait(space) {
+        if is_busy || !self.must_wait(space) {
             self.last_open = self.ticks;
         }
         self.claims.retain(|_, (_, last)| self.ticks - *last < CLAIM_TICKS);

@@ -126,6 +126,11 @@ impl Space {
         self.counted.0 / 2
     }
 
+    /// Returns true while a thread reads the file to count its free pages.
+    pub(super) fn is_counting(&self) -> bool {
+        self.counting.is_some()
+    }
+
     /// Returns the size above which a short store's logs are truncated completely. That costs a
     /// slow member a snapshot, so it begins only at the floor.
     pub(super) fn log_budget(&self) -> u64 {

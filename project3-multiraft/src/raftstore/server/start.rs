@@ -200,6 +200,7 @@ impl StoreServer {
             store,
             space,
             intake: Intake::default(),
+            had_reader: false,
             executor: Driver::executor(kv, log, transport, done, &metrics, pd.is_raw_only())?,
             reports: Reports::new(pd.clone(), inputs.clone()),
             metrics: metrics.clone(),

@@ -87,6 +87,8 @@ async fn scattered_deletes_do_not_use_up_the_disk() {
         // A write is answered before its pages are copied, but a read waits for them.
         assert_eq!(disks.raw_get(&scattered[0]).await, None);
     }
+    // One batch copies 8 MiB. All others reuse its pages, although the restart has begun a scan.
+    assert!(disks.free(0) > 16 * MIB, "{} bytes are left", disks.free(0));
     disks.assert_running();
 }
 
