@@ -106,7 +106,7 @@ def main():
             folders.append(shutil.copytree(ROOT / "docs/book", Path(scratch, "tinykv-book")))
             shutil.copy(ROOT / "docs/LICENSE", folders[-1])
             for pages in (folders[-1], starter / "docs/book"):
-                (pages / "LICENSE-LIBRARIES").write_text(library_licences(["--package=live", "--package=live-regions"]), encoding="utf-8")
+                (pages / "LICENSE-LIBRARIES").write_text(library_licences(["--package=live", "--package=live-regions", "--package=questions"]), encoding="utf-8")
         else:
             print("warning: the release lacks the live book; see above", file=sys.stderr)
         (args.out / "SHA256SUMS").write_text("".join(pack(folder, args.out) for folder in folders))

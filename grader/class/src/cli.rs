@@ -20,6 +20,7 @@ use grader::grading::report::progress::Progress;
 use grader::model::workspace::Workspace;
 use grader::model::{given, tree};
 
+use crate::exam::Exam;
 use crate::gradebook::{self, Gradebook};
 use crate::record::Score;
 use crate::report::table;
@@ -194,7 +195,12 @@ fn shard(text: &str) -> Result<(usize, usize), String> {
 
 /// Runs the command line and returns the exit code.
 pub fn main() -> ExitCode {
-    match dispatch(Cli::parse()) {
+    let done = if std::env::args_os().nth(1).is_some_and(|first| first == "--exam") {
+        here().and_then(|here| Exam::parse_from(std::env::args_os().skip(1)).run(&here))
+    } else {
+        dispatch(Cli::parse())
+    };
+    match done {
         Ok(code) => code,
         Err(e) => {
             eprintln!("error: {e:#}");

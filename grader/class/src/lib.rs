@@ -15,6 +15,7 @@
 //! - [`gradebook`] plans who gets which points, from the [`roster`] and the points by hand.
 //!   [`regrade`] lists changed scores.
 //! - [`seeds`] derives the hidden seeds, and [`report`] writes the results for people and programs.
+//! - [`exam`] is a command of its own, which needs only a roster.
 //!
 //! Invariants:
 //!
@@ -31,6 +32,7 @@
 
 pub mod builder;
 pub mod cli;
+mod exam;
 pub mod files;
 mod former;
 mod gradebook;

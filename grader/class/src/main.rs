@@ -7,6 +7,6 @@ fn main() -> std::process::ExitCode {
 
 #[cfg(not(unix))]
 fn main() {
-    eprintln!("this system cannot grade a class, because the sandbox needs Linux");
+    eprintln!("this system cannot grade a class or write an exam; use Linux");
     std::process::exit(2);
 }

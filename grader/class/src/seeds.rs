@@ -12,6 +12,9 @@ use sha2::{Digest, Sha256};
 /// The default number of derived seeds.
 pub const DRAWN: usize = 3;
 
+/// The first words in the file of an exam's secret.
+pub(crate) const OF_EXAM: &str = "The secret of the exam ";
+
 /// Derives seeds from a secret. They are always larger than the public seeds.
 pub fn draw(secret: &[u8], count: usize) -> Vec<u64> {
     (0..count as u64)
@@ -28,7 +31,7 @@ pub fn draw(secret: &[u8], count: usize) -> Vec<u64> {
 /// Reads the secret from a file.
 ///
 /// # Errors
-/// The file cannot be read, or the secret is shorter than 8 bytes.
+/// The file cannot be read, or the secret is shorter than 8 bytes, or is that of an exam.
 pub fn secret(path: &Path) -> Result<Vec<u8>> {
     let bytes = std::fs::read(path)
         .with_context(|| format!("the secret {} cannot be read", path.display()))?;
@@ -38,6 +41,9 @@ pub fn secret(path: &Path) -> Result<Vec<u8>> {
             "the secret in {} is shorter than 8 bytes, so it could be guessed; use a longer one",
             path.display()
         );
+    }
+    if secret.starts_with(OF_EXAM.as_bytes()) {
+        bail!("{} belongs to an exam; give the class a secret of its own", path.display());
     }
     Ok(secret)
 }

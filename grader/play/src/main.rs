@@ -4,10 +4,11 @@
 //! ask it: [`files`], the [`prompt`] and the [`web`] page. Each keeps only the text of a script.
 //!
 //! Puzzles run on the [`reference`](mod@reference) instead, with [`switches`] for their mistakes. `cargo grade book`
-//! is here, too, because the [`book`] has the same page.
+//! is here, too, because the [`book`] has the same page, and so are the sheets of an [`exam`].
 
 mod book;
 mod engine;
+mod exam;
 mod explain;
 mod files;
 mod page;
@@ -73,6 +74,7 @@ fn main() -> ExitCode {
     let done = match std::env::args_os().nth(1).unwrap_or_default().to_str() {
         Some(limits::COMMAND) => return grader::cli::main(),
         Some("--book") => book::build(&Parser::parse_from(std::env::args_os().skip(1))),
+        Some("--exam") => exam::write(),
         _ => run(&Options::parse()),
     };
     done.map_or_else(

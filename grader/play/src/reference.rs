@@ -1,4 +1,4 @@
-//! Reads the puzzles of a clone of the course, and builds its crate `live` with their mistakes.
+//! Reads the puzzles of a clone of the course, and builds the crates in `live` with their mistakes.
 
 use std::io::{Seek, Write};
 use std::path::{Path, PathBuf};
@@ -12,7 +12,9 @@ use grader::grading::report::progress::Progress;
 use grader::model::build_folders::BuildFolders;
 use grader::model::workspace::Workspace;
 use grader::model::{manifest, tree};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use sim::play::Request;
 use story::Kind;
 
@@ -23,9 +25,10 @@ const LIVE: &str = "grader/live";
 
 /// The crates that play on the reference: the package, its folder, and its program in the copy. That
 /// name differs from the clone's, so that a build of the clone cannot replace the program.
-const CRATES: [(&str, &str, &str); 2] = [
+const CRATES: [(&str, &str, &str); 3] = [
     ("live", LIVE, "grade-puzzles"),
     ("live-regions", "grader/live/regions", "grade-puzzles-regions"),
+    ("questions", "grader/live/questions", "grade-puzzles-questions"),
 ];
 
 /// The target of the book's module.
@@ -109,17 +112,27 @@ impl Reference {
             let names: Vec<&str> = self.puzzles.iter().map(|puzzle| &*puzzle.name).collect();
             bail!("there is no puzzle `{name}`; the puzzles are {}", names.join(", "));
         };
-        let (package, _, program) = CRATES[puzzle.place()];
+        Ok(Judge { program: self.program(puzzle.place(), progress)?, puzzle })
+    }
+
+    /// Builds the program that draws questions.
+    pub fn questions(&self, progress: &Progress) -> Result<PathBuf> {
+        self.program(2, progress)
+    }
+
+    fn program(&self, place: usize, progress: &Progress) -> Result<PathBuf> {
+        let (package, _, program) = CRATES[place];
         let wanted =
             Wanted { judges: [(package.into(), program.into())].into(), ..Wanted::default() };
         let copy = self.copy()?;
         let built = cargo_build::build(&copy, &wanted, false, progress)?;
-        let errors = || format!("the puzzles do not compile:\n\n{}", built.errors_for(&copy.root));
-        Ok(Judge { puzzle, program: built.judge(program).with_context(errors)?.into() })
+        let errors =
+            || format!("the finished code does not compile:\n\n{}", built.errors_for(&copy.root));
+        Ok(built.judge(program).with_context(errors)?.into())
     }
 
     /// Builds the WebAssembly module of each crate. Returns `None` if Rust lacks that target.
-    pub fn modules(&self) -> Result<Option<[Vec<u8>; 2]>> {
+    pub fn modules(&self) -> Result<Option<[Vec<u8>; 3]>> {
         let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
         let mut ask = Command::new(rustc);
         ask.args(["--print", "target-libdir", "--target", WASM]).current_dir(&self.workspace.root);
@@ -149,7 +162,7 @@ impl Reference {
                 target.join(WASM).join(format!("live/{}.wasm", package.replace('-', "_"))),
             )?)
         };
-        Ok(Some([build(CRATES[0].0)?, build(CRATES[1].0)?]))
+        Ok(Some([build(CRATES[0].0)?, build(CRATES[1].0)?, build(CRATES[2].0)?]))
     }
 
     /// Writes the scratch copy with the switches.
@@ -164,9 +177,12 @@ impl Reference {
         for (place, (_, folder, _)) in CRATES.iter().enumerate() {
             let own = puzzles.iter().filter(|puzzle| puzzle.place() == place);
             let ids: Vec<String> = own.map(|puzzle| puzzle.bug.clone()).collect();
-            let (folders, select) = switches::add(&mut files, &bugs::select(&zoo, &ids)?)?;
-            changed.extend(folders);
-            files.insert(format!("{folder}/src/switch.rs"), select.into());
+            // The questions use the switches of the first crate.
+            if !ids.is_empty() {
+                let (folders, select) = switches::add(&mut files, &bugs::select(&zoo, &ids)?)?;
+                changed.extend(folders);
+                files.insert(format!("{folder}/src/switch.rs"), select.into());
+            }
             let manifest = format!("{folder}/Cargo.toml");
             files.insert(
                 manifest.clone(),
@@ -195,12 +211,16 @@ fn hints(page: &str, name: &str) -> Vec<(String, String)> {
 impl Judge {
     /// Plays a script without the puzzle's rule, or with it and without a verdict.
     pub fn play(&self, request: &Request, with_rule: bool) -> Result<Answer> {
-        let mut question = tempfile::tempfile().context("cannot create a temporary file")?;
-        let text = serde_json::json!({ "request": request, "puzzle": self.puzzle, "with_rule": with_rule }).to_string();
-        question.write_all(text.as_bytes()).and_then(|()| question.rewind())?;
-        let output =
-            Command::new(&self.program).stdin(question).stderr(Stdio::inherit()).output()?;
-        ensure!(output.status.success(), "the puzzle's program ended with {}", output.status);
-        Ok(serde_json::from_slice(&output.stdout)?)
+        let question = json!({ "request": request, "puzzle": self.puzzle, "with_rule": with_rule });
+        ask(&self.program, &question)
     }
+}
+
+/// Runs one of the programs. Its input and its output are JSON.
+pub fn ask<T: DeserializeOwned>(program: &Path, question: &Value) -> Result<T> {
+    let mut input = tempfile::tempfile().context("cannot create a temporary file")?;
+    input.write_all(question.to_string().as_bytes()).and_then(|()| input.rewind())?;
+    let output = Command::new(program).stdin(input).stderr(Stdio::inherit()).output()?;
+    ensure!(output.status.success(), "{} ended with {}", program.display(), output.status);
+    Ok(serde_json::from_slice(&output.stdout)?)
 }

@@ -16,7 +16,7 @@ use super::App;
 #[derive(Debug, Args)]
 #[command(disable_help_flag = true)]
 pub struct Class {
-    /// The arguments of the class program, such as a folder of submissions; see --help
+    /// The arguments of the class program, such as a folder; see --help
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     arguments: Vec<OsString>,
 }
@@ -28,6 +28,18 @@ impl Class {
     /// See [`hand_over`].
     pub fn run(self, app: &App) -> Result<ExitCode> {
         hand_over(app, &self.arguments)
+    }
+
+    /// Runs `cargo grade exam`, which is in the same program because it reads a roster.
+    pub(super) fn write_exam(mut self, app: &App) -> Result<ExitCode> {
+        if !is_here(app) {
+            bail!(
+                "this workspace cannot write an exam, because it is a starter; the live book has questions for practice"
+            );
+        }
+        self.arguments.insert(0, "--exam".into());
+        self.arguments.extend(app.plain.then(|| "--plain".into()));
+        self.run(app)
     }
 }
 

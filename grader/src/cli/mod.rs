@@ -113,6 +113,8 @@ enum Command {
     Sweep(author::Sweep),
     Zoo(author::Zoo),
     Class(class::Class),
+    /// For instructors: write a different exam sheet for each student, and the keys
+    Exam(class::Class),
     #[command(name = limits::COMMAND, hide = true)]
     Limited(Limited),
 }
@@ -233,6 +235,7 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
         Some(Command::Sweep(sweep)) => run_tool(Tool::Sweep(sweep), &app),
         Some(Command::Zoo(zoo)) => run_tool(Tool::Zoo(zoo), &app),
         Some(Command::Class(class)) => class.run(&app),
+        Some(Command::Exam(exam)) => exam.write_exam(&app),
         Some(Command::Limited(limited)) => Ok(limited.exec()),
     }
 }

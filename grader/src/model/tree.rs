@@ -37,6 +37,7 @@ const TOP: &[&str] = &[
 /// the solutions. A starter does not contain them.
 const AUTHORS_ONLY: &[&str] = &[
     "docs/book",
+    "docs/src/exams.md",
     "docs/src/extending.md",
     "docs/src/instructors.md",
     "docs/src/performance.md",

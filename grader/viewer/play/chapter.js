@@ -1,5 +1,5 @@
-// Adds buttons to the scripts and puzzles of a chapter, and the tour to the overview. They open the
-// player in a frame, where its styles and keys do not meet those of the book.
+// Adds buttons to the scripts, puzzles and practice of a chapter, and the tour to the overview. They
+// open the player in a frame, where its styles and keys do not meet those of the book.
 
 /** @type {HTMLIFrameElement[]} */
 const players = [];
@@ -10,6 +10,10 @@ for (const block of document.querySelectorAll("main pre")) {
   const puzzle = text.match(/^cargo grade play --puzzle ([\w-]+)\s*$/)?.[1];
   if (example) offer(block, { "Step through it": `example=${example}&rewind`, "Change it": `example=${example}` });
   if (puzzle) offer(block, { [`Play this puzzle ${starsOf(puzzle)}`]: `puzzle=${puzzle}` });
+}
+
+for (const block of document.querySelectorAll("main [data-practice]")) {
+  offer(block, { "Ask me a question": `practice=${block.getAttribute("data-practice")}` }, "afterend");
 }
 
 // The text does not wait for the module. Until then, the box has a picture of the same height.
@@ -40,8 +44,9 @@ function embed(box, address) {
 /**
  * @param {Element} block
  * @param {Record<string, string>} choices The label and the player's address for each button.
+ * @param {InsertPosition} place
  */
-function offer(block, choices) {
+function offer(block, choices, place = "beforebegin") {
   const box = Object.assign(document.createElement("p"), { className: "live" });
   for (const [textContent, address] of Object.entries(choices)) {
     box.appendChild(Object.assign(document.createElement("button"), { textContent })).onclick = () => {
@@ -50,7 +55,7 @@ function offer(block, choices) {
       frame.focus();
     };
   }
-  block.before(box);
+  block.insertAdjacentElement(place, box);
 }
 
 function tellTheme() {

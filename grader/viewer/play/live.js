@@ -1,10 +1,12 @@
 // Connects a game with the reference, compiled to WebAssembly. The address says what to play:
 // `#tour`, `#example=NAME`, `#puzzle=NAME`, and `script=TEXT` for a game that a reader has shared.
+// `#practice=STAGE` asks questions instead.
 
 import { make, wantsMotion } from "./dom.js";
 import { Goal, bestStars, drawStars, titleOf } from "./goal.js";
 import { Player } from "./player.js";
-/** @import { Engine, Played, Puzzle } from "./types.js" */
+import { practise } from "./practice.js";
+/** @import { Engine, Played, Puzzle, Question } from "./types.js" */
 
 /** @typedef {{ memory: WebAssembly.Memory, live_buffer(len: number): number, live_len(): number, live_answer(): void }} Exports */
 
@@ -14,10 +16,10 @@ const data = JSON.parse(document.getElementById("data")?.textContent ?? "");
 /** The lines that need the module of project 3; see `story::Kind`. */
 const OF_PROJECT_3 = /^>*[ \t]*(stores[ \t]+\d|stage[ \t]+3a\b)/im;
 
-/** @type {Promise<WebAssembly.Module>[]} The module of projects 2 and 4, and that of project 3. */
-const compiled = [];
-/** @type {(Promise<WebAssembly.Instance> | undefined)[]} An instance remembers its cluster. */
-const instances = [];
+/** @type {Record<string, Promise<WebAssembly.Module>>} By file. This page has the one of projects 2 and 4. */
+const compiled = {};
+/** @type {Record<string, Promise<WebAssembly.Instance> | undefined>} An instance remembers its cluster. */
+const instances = {};
 
 /** @param {string} base64 */
 async function compile(base64) {
@@ -25,12 +27,15 @@ async function compile(base64) {
   return WebAssembly.compile(await new Response(packed.stream().pipeThrough(new DecompressionStream("gzip"))).arrayBuffer());
 }
 
-/** @returns {Promise<string>} */
-function loadProject3() {
-  const script = document.head.appendChild(make("script", { src: "regions.js" }));
+/**
+ * @param {string} src
+ * @returns {Promise<string>}
+ */
+function load(src) {
+  const script = document.head.appendChild(make("script", { src }));
   return new Promise((resolve, reject) => {
     script.onload = () => resolve(script.dataset.module ?? "");
-    script.onerror = () => reject(new Error("The file regions.js is missing beside this page. Copy the whole book."));
+    script.onerror = () => reject(new Error(`The file ${src} is missing beside this page. Copy the whole book.`));
   });
 }
 
@@ -38,9 +43,24 @@ function loadProject3() {
  * @param {{ request?: { script: string }, puzzle?: Puzzle, with_rule?: boolean }} question
  * @returns {Promise<Played>}
  */
-async function ask(question) {
-  const which = Number(OF_PROJECT_3.test(question.puzzle?.opening ?? question.request?.script ?? ""));
-  compiled[which] ??= which ? loadProject3().then(compile) : compile(data.module);
+function ask(question) {
+  return call(OF_PROJECT_3.test(question.puzzle?.opening ?? question.request?.script ?? "") ? "regions.js" : "", question);
+}
+
+/**
+ * @param {string[]} stages
+ * @returns {Promise<Question[]>}
+ */
+function drawQuestions(stages, seed = Math.floor(Math.random() * 2 ** 53)) {
+  return call("questions.js", { stages, seed, each: 1 });
+}
+
+/**
+ * @param {string} which The file of a module, or nothing for this page's own.
+ * @param {object} question
+ */
+async function call(which, question) {
+  compiled[which] ??= which ? load(which).then(compile) : compile(data.module);
   const live = /** @type {Exports} */ ((await (instances[which] ??= compiled[which].then((module) => WebAssembly.instantiate(module)))).exports);
   const buffer = (/** @type {number} */ len) => {
     // This call may replace the memory's buffer.
@@ -73,6 +93,9 @@ function nextPuzzle(after = -1) {
 
 function openAddress() {
   const address = new URLSearchParams(location.hash.slice(1));
+  drawContents();
+  const stages = address.get("practice")?.split(",").filter(Boolean);
+  if (stages) return document.querySelector("main")?.replaceChildren(practise(() => drawQuestions(stages)));
   const puzzle = data.puzzles.find(({ name }) => name === address.get("puzzle"));
   const example = Object.entries(data.examples).find(([name]) => name === address.get("example"));
   const script = address.get("script") ?? example?.[1] ?? puzzle?.opening ?? (address.has("tour") ? data.tour : "");
@@ -102,13 +125,12 @@ function openAddress() {
   player.tools.script.after(share);
   document.querySelector("main")?.replaceChildren(player.root);
   if (player.tourEnd && wantsMotion()) player.play();
-  drawContents();
 }
 
 function drawContents() {
   const puzzles = data.puzzles.map(({ name }) => make("a", { href: hashOf({ puzzle: name }) }, drawStars(bestStars(name)), ` ${titleOf(name)}`));
   const examples = Object.keys(data.examples).map((name) => make("a", { href: `${hashOf({ example: name })}&rewind` }, titleOf(name)));
-  const first = [make("a", { href: "#tour" }, "The tour"), make("a", { href: "#script=" }, "An empty board"), make("a", { href: "#script=stores+3" }, "A cluster")];
+  const first = [make("a", { href: "#tour" }, "The tour"), make("a", { href: "#script=" }, "An empty board"), make("a", { href: "#script=stores+3" }, "A cluster"), make("a", { href: "#practice=" }, "Questions for practice")];
   document.querySelector("nav")?.replaceChildren(make("p", {}, make("b", {}, "Puzzles: "), ...puzzles), make("p", {}, make("b", {}, "Examples: "), ...first, ...examples));
 }
 
@@ -124,5 +146,5 @@ addEventListener("hashchange", () => {
 });
 openAddress();
 
-// For the browser's console, and for the test that compares the module with the program.
-Object.assign(window, { ask });
+// For the browser's console, and for the test that compares the modules with the programs.
+Object.assign(window, { ask, drawQuestions });

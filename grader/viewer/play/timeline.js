@@ -12,13 +12,15 @@ const FAMILIES = new Map([
 /**
  * Each timestamp has a column, so a long wait takes no room.
  * @param {TxnPicture} picture
+ * @param {string} width The size of such a column.
+ * @param {string} spare A last column, which keeps the text of a late lock to the right of its start.
  */
-export function drawTimeline({ keys, moreKeys, clients }) {
+export function drawTimeline({ keys, moreKeys, clients }, width = "minmax(46px, 1fr)", spare = "") {
   const open = clients.filter(({ state, start }) => start > 0 && ["running", "dead"].includes(state));
   const used = [...keys.flatMap(({ records, lock }) => [...records, lock].map((one) => one?.at ?? 0)), ...clients.flatMap(({ start, commit }) => [start, commit])];
   const stamps = [...new Set(used)].filter((stamp) => stamp > 0).sort((a, b) => a - b);
   const grid = make("div", { className: "timeline" });
-  grid.style.gridTemplateColumns = `max-content repeat(${Math.max(stamps.length, 1)}, minmax(46px, 1fr))`;
+  grid.style.gridTemplateColumns = `max-content repeat(${Math.max(stamps.length, 1)}, ${width}) ${spare}`;
   grid.style.gridTemplateRows = `auto repeat(${Math.max(keys.length, 1)}, minmax(20px, 34px) minmax(22px, 38px)) auto`;
   const column = (/** @type {number} */ stamp) => stamps.indexOf(stamp) + 2;
   const put = (/** @type {HTMLElement} */ element, /** @type {string} */ area) => (grid.appendChild(element).style.gridArea = area);

@@ -29,6 +29,12 @@
  * @typedef {{ name: string, opening: string, rule: string, goal: string, harm: string, hints: [string, string][] }} Puzzle
  * @typedef {(script: string, withRule?: boolean) => Promise<Played>} Engine
  *
+ * The questions of `grader/live/questions`. A sheet has no answers, and a key no figures.
+ * @typedef {{ client: string, label: string, span: [number, number], isUnknown: boolean }} Bar
+ * @typedef {{ form: "logs", nodes: RaftNode[] } | { form: "history", clients: string[], bars: Bar[] } | { form: "members" | "run", rows: string[][] } | ({ form: "cluster" } & ClusterPicture) | ({ form: "timeline" } & TxnPicture)} Figure
+ * @typedef {{ ask: string, choices: string[], is_set: boolean, answer: string[], reasons: string[] }} Part
+ * @typedef {{ title: string, text: string, figure: Figure, parts: Part[] }} Question
+ *
  * A line of a menu: a text, its notation or its picture, and the moves that concern it.
  * @typedef {{ text: string, code?: string, picture?: () => Node, moves: Offer[] }} Choice
  * Makes a button that opens a menu. Its key is the same in every picture, so the keyboard keeps its place.

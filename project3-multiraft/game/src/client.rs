@@ -65,6 +65,16 @@ impl Hub {
         Some(store)
     }
 
+    /// Returns the name of the region error in the last response, or `refused`.
+    pub fn error_name(&self) -> &'static str {
+        match &self.error {
+            Some(error) if error.region_not_found.is_some() => "RegionNotFound",
+            Some(error) if error.not_leader.is_some() => "NotLeader",
+            Some(error) if error.epoch_not_match.is_some() => "EpochNotMatch",
+            _ => "refused",
+        }
+    }
+
     /// Corrects the map after an attempt without a result, and says what has happened.
     pub fn correct(&mut self, key: &[u8], store: NodeId, end: &CallEnd) -> String {
         let place = self.map.iter().position(|(region, _)| has(region, key));
@@ -95,6 +105,9 @@ impl Hub {
                 version(&used),
                 version(now)
             ),
+            (_, _, Some(now)) => {
+                format!("r{id} has version {}, and not {}", version(now), version(&used))
+            }
             _ if error.key_not_in_region.is_some() => {
                 format!("its r{id} does not have {}", name(key))
             }

@@ -23,6 +23,10 @@ pub(crate) const HELP: &[(&str, &str)] = &[
         "the client writes a key; after a refusal it corrects its map and tries again",
     ),
     ("get KEY", "it reads a key"),
+    (
+        "ask STORE REGION vN cN",
+        "sends one read with this epoch, past the map; the answer is served, or the error's name",
+    ),
     ("load N", "it writes up to 100 new keys; a region splits by itself at about 30"),
     ("check", "it reads back every key that was acknowledged"),
     ("split KEY", "orders a new region boundary at this key"),
@@ -68,6 +72,8 @@ const MAX_TIME: Micros = 300 * SECOND;
 pub(crate) enum Move<'m> {
     Put(&'m str, &'m str),
     Get(&'m str),
+    /// A read at a store, with the epoch in place of the region's own.
+    Ask(NodeId, Box<RegionView>),
     Load(usize),
     Check,
     Order(Box<RegionView>, Order),
@@ -103,7 +109,7 @@ impl Game<'_, '_> {
 
     pub fn expect(&self, claim: &[&str]) -> Option<Result<String, Stop>> {
         let (subject, expected, seen) = match *claim {
-            [answer] => ("the last answer", answer.into(), self.answer.clone()),
+            [answer] => ("the last answer", answer.into(), self.answer.to_lowercase()),
             ["regions", count] => (
                 "the number of regions",
                 count.into(),
@@ -155,6 +161,12 @@ impl Game<'_, '_> {
         let next = match *words {
             ["put", key, value] if is_key(key) => Move::Put(key, value),
             ["get", key] if is_key(key) => Move::Get(key),
+            ["ask", id, name, version, conf] => {
+                let part =
+                    |word: &str, letter| number(word.strip_prefix(letter).unwrap_or(""), 999);
+                let epoch = (part(conf, 'c')?, part(version, 'v')?);
+                Move::Ask(store(id)?, RegionView { epoch, ..*region(name)? }.into())
+            }
             ["load", count] => Move::Load(usize::try_from(number(count, 100)?).unwrap_or(0)),
             ["check"] => Move::Check,
             ["split", key] if is_key(key) => {
@@ -225,7 +237,7 @@ impl Game<'_, '_> {
             Move::AddStore if self.count == MAX_STORES => {
                 format!("a game has at most {MAX_STORES} stores")
             }
-            Move::Crash(id) if !self.world.is_up(*id) => {
+            Move::Crash(id) | Move::Ask(id, _) if !self.world.is_up(*id) => {
                 format!("s{id} is down; `restart` starts it")
             }
             Move::Restart(id) if !self.crashes.contains_key(id) => {

@@ -7,8 +7,9 @@ use std::rc::Rc;
 use multiraft_suite::harness::store::config::{StoreConfig, first_region};
 use multiraft_suite::harness::store::pd::boundary;
 use prost::Message as _;
+use proto::metapb::{Region, RegionEpoch};
 use sim::cluster::faults::{Cut, Fault, Who};
-use sim::cluster::protocol::{Cluster, Micros, NodeId, Role};
+use sim::cluster::protocol::{Cluster, Micros, NodeId, RegionView, Role};
 use sim::cluster::setup::{MS, SECOND};
 use sim::failure::{Failure, Outcome};
 use sim::harness::{Run, panics};
@@ -141,8 +142,10 @@ impl Scene for Game<'_, '_> {
                 }
                 turn.broken
                     .extend(self.world.objection().filter(|_| was_sound).cloned().map(Stop::from));
-                if let ["get" | "check", ..] = words {
-                    turn.harm = self.harm();
+                match words {
+                    ["get" | "check", ..] => turn.harm = self.harm(),
+                    ["ask", ..] => turn.notation.clone_from(&self.answer),
+                    _ => {}
                 }
             }
         }
@@ -272,6 +275,7 @@ impl Game<'_, '_> {
                 };
                 return Ok(obstacle.into_iter().chain([end]).collect());
             }
+            Move::Ask(store, view) => self.ask(store, &view)?,
             Move::Load(count) => self.load(count)?,
             Move::Check => self.check()?,
             Move::Order(view, order) => {
@@ -314,13 +318,13 @@ impl Game<'_, '_> {
                 self.crashes
                     .insert(id, self.world.fault(Fault::Crash(Who::Node(id), Cut::Power), None)?);
                 return Ok(vec![format!(
-                    "s{id} loses its power. Nobody notices until time passes."
+                    "s{id} loses its power. The others notice it only when time passes."
                 )]);
             }
             Move::Restart(id) => {
                 self.crashes.remove(&id).map_or(Ok(()), |fault| self.world.heal(fault))?;
                 self.world.run_for(MS)?;
-                format!("s{id} starts from its disk. It has heard from nobody yet.")
+                format!("s{id} starts from its disk. It has not heard from the others yet.")
             }
             Move::Cut(id) => {
                 self.cuts.push(self.world.fault(Fault::Isolate(Who::Node(id)), None)?);
@@ -356,6 +360,29 @@ impl Game<'_, '_> {
             }
         };
         Ok(vec![said])
+    }
+
+    /// Sends a read as a client would whose map has only this region.
+    fn ask(&mut self, store: NodeId, view: &RegionView) -> Outcome<String> {
+        let ((conf_ver, version), id) = (view.epoch, view.region);
+        let region = Region {
+            id,
+            region_epoch: Some(RegionEpoch { conf_ver, version }),
+            ..Region::default()
+        };
+        let key = boundary(stores::range(view).0.as_bytes());
+        let map = std::mem::replace(&mut self.hub.borrow_mut().map, vec![(region, store)]);
+        let end = self.world.call(1, Op::Get(key.clone()), store);
+        let (hub, end) = (&mut *self.hub.borrow_mut(), end?);
+        let said = if end.result().is_some() {
+            self.answer = "served".into();
+            format!("s{store} serves the read for r{id}.")
+        } else {
+            self.answer = hub.error_name().into();
+            hub.correct(&key, store, &end)
+        };
+        hub.map = map;
+        Ok(said)
     }
 
     fn load(&mut self, count: usize) -> Outcome<String> {

@@ -181,15 +181,9 @@ impl Gradebook {
 
     /// Writes a table for `--add` with all students and no points, unless the file exists.
     pub fn offer_table(&self, path: &Path) -> Result<()> {
-        if path.exists() {
-            return Ok(());
-        }
         let students =
             self.entries.iter().filter(|e| e.row.is_some() == self.rules.roster.is_some());
-        let rows =
-            students.map(|entry| vec![entry.id.clone(), String::new(), "Conversation".into()]);
-        let header = ["student", "points", "reason"].map(String::from).into();
-        record::write(path, Sheet { delimiter: b',', header, rows: rows.collect() }.render(&[])?)
+        blank_table(path, students.map(|entry| entry.id.clone()), "Conversation")
     }
 
     /// Applies the options, and lists the folder of submissions. Returns the ignored entries.
@@ -331,4 +325,18 @@ fn submitters(path: &Path) -> Result<Submitters> {
         Submitters::read(file)
     };
     read().with_context(|| format!("{} cannot be used", path.display()))
+}
+
+/// Writes a table for `--add` without points, unless the file exists.
+pub(crate) fn blank_table(
+    path: &Path,
+    students: impl Iterator<Item = String>,
+    reason: &str,
+) -> Result<()> {
+    if path.exists() {
+        return Ok(());
+    }
+    let rows = students.map(|student| vec![student, String::new(), reason.into()]).collect();
+    let header = ["student", "points", "reason"].map(String::from).into();
+    record::write(path, Sheet { delimiter: b',', header, rows }.render(&[])?)
 }

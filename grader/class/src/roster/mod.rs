@@ -63,6 +63,14 @@ pub(crate) struct Student {
     pub is_absent: bool,
 }
 
+impl Student {
+    /// Returns the first key, or else the name.
+    pub fn key(&self) -> &str {
+        let rest = self.label.strip_prefix(&self.name).unwrap_or_default();
+        rest.strip_prefix(" (").and_then(|key| key.strip_suffix(')')).unwrap_or(&self.label)
+    }
+}
+
 /// A student or a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Owner {

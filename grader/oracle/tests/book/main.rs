@@ -19,6 +19,7 @@ mod track;
 mod cluster;
 mod games;
 mod histories;
+mod questions;
 mod reasons;
 mod resolve;
 mod scripts;

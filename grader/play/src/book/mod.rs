@@ -51,15 +51,17 @@ pub fn build(options: &Options) -> Result<bool> {
         Err(e) if options.reference.is_some() => return Err(e),
         Err(e) => Err(format!("{e:#}")),
         Ok(reference) => match reference.modules()? {
-            Some([first, second]) => {
-                Ok([player::page(&root, &reference.puzzles, &first)?, player::script(&second)?])
-            }
+            Some([games, regions, questions]) => Ok([
+                player::page(&root, &reference.puzzles, &games)?,
+                player::script(&regions)?,
+                player::script(&questions)?,
+            ]),
             None => Err(format!("Rust lacks a target. Install it:\n  rustup target add {WASM}")),
         },
     };
     missing.extend(built.as_ref().err().map(|why| format!("The player was not built: {why}")));
     // mdBook empties its folder, and the starter of a release comes with a player.
-    let paths = [live.clone(), book.join("regions.js")];
+    let paths = [live.clone(), book.join("regions.js"), book.join("questions.js")];
     let player = built.map_or_else(
         |_| paths.each_ref().map(|path| fs::read_to_string(path).ok()),
         |texts| texts.map(Some),

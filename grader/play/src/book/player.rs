@@ -1,6 +1,4 @@
 //! Puts the page of `--web`, the module, the scripts and the puzzles into one file.
-//!
-//! A page that is opened from a disk may not import or fetch other files.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -15,7 +13,10 @@ use crate::reference::Puzzle;
 use crate::{files, page};
 
 const PAGE: &str = include_str!("../../../viewer/play/live.html");
-const LIVE: &str = include_str!("../../../viewer/play/live.js");
+const LIVE: &str = concat!(
+    include_str!("../../../viewer/play/practice.js"),
+    include_str!("../../../viewer/play/live.js")
+);
 
 pub fn page(root: &Path, puzzles: &[Puzzle], module: &[u8]) -> Result<String> {
     let mut examples = BTreeMap::new();
@@ -29,18 +30,10 @@ pub fn page(root: &Path, puzzles: &[Puzzle], module: &[u8]) -> Result<String> {
     let tour = files::read(&root.join("docs/tour.play"))?;
     let module = pack(module)?;
     let data = serde_json::json!({ "examples": examples, "tour": tour, "puzzles": puzzles, "module": module });
-    let all = |wanted| {
-        page::FILES.iter().filter(|file| file.1 == wanted).map(|file| file.2).collect::<String>()
-    };
-    let code = all("text/javascript") + LIVE;
-    let code: Vec<&str> = code.lines().filter(|line| !line.starts_with("import ")).collect();
-    let page =
-        PAGE.replace("/* style */", &all("text/css")).replace("/* code */", &code.join("\n"));
-    // No comment of a script may close the element.
-    Ok(page.replace("/* data */", &data.to_string().replace('<', "\\u003c")))
+    Ok(page::bundle(PAGE, LIVE, &data))
 }
 
-/// Returns a file with the module of project 3. Such a page may still load a plain script.
+/// Returns a file with another module. A page from a disk may still load a plain script.
 pub fn script(module: &[u8]) -> Result<String> {
     Ok(format!("document.currentScript.dataset.module = \"{}\";\n", pack(module)?))
 }

@@ -9,6 +9,7 @@ mod browser;
 mod skip;
 
 mod book;
+mod exam;
 mod page;
 mod puzzles;
 
