@@ -5,13 +5,22 @@ import { answerOf, drawQuestion } from "./question.js";
 /** @import { Part, Question } from "./types.js" */
 
 /**
+ * A log may be written as `1 1 2`, as `112`, or as `1@1 2@1 3@2`.
+ * @param {string} text
+ * @param {boolean} isLog
+ */
+function numbersIn(text, isLog) {
+  return text.replace(/\d+\s*@/g, "").match(isLog ? /\d/g : /\d+/g) ?? [];
+}
+
+/**
  * Shows the verdict and the reasons below a part. Returns true if the reader's answer is right.
  * @param {Part} part
  * @param {HTMLFormElement} form
  */
 function mark(part, form) {
   const inputs = [...form.querySelectorAll("input")];
-  const given = part.choices.length > 0 ? inputs.filter(({ checked }) => checked).map(({ value }) => value) : inputs[0].value.replace(/\d+\s*@/g, "").replace(/\D/g, "").split("");
+  const given = part.choices.length > 0 ? inputs.filter(({ checked }) => checked).map(({ value }) => value) : numbersIn(inputs[0].value, part.answer.length > 1);
   const isRight = given.join() === part.answer.join();
   for (const input of inputs) input.disabled = true;
   const verdict = make("b", {}, isRight ? "✓ Right." : `✗ The answer is: ${answerOf(part)}`);
@@ -42,7 +51,11 @@ export function practise(draw) {
     root.replaceChildren(Object.assign(section, { tabIndex: 0 }), make("footer", {}, button, score));
     if (hadFocus) section.focus({ preventScroll: true });
   };
-  const show = () => next().catch((error) => root.replaceChildren(make("p", { role: "alert" }, error.message)));
+  const show = async () => {
+    root.ariaBusy = "true";
+    await next().catch((error) => root.replaceChildren(make("p", { role: "alert" }, error.message)));
+    root.ariaBusy = "false";
+  };
   show();
   return root;
 }

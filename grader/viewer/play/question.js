@@ -30,7 +30,7 @@ function drawFigure(figure) {
   const table = (/** @type {string[][]} */ rows) => make("table", { className: figure.form }, ...rows.map((row) => make("tr", {}, ...row.map((cell) => make("td", {}, cell)))));
   switch (figure.form) {
     case "logs":
-      return [drawLogs(figure.nodes, 700, false)[0], legend(`3@2 is entry 3, of term 2.${figure.nodes.length === 1 ? " A frame marks the entries up to the commit index." : ""}`)];
+      return [drawLogs(figure.nodes, 700, false)[0], legend(`Each entry is written as index@term.${figure.nodes.length === 1 ? " A frame marks the entries up to the commit index." : ""}`)];
     case "history":
       return [scroller("store", "the history", drawHistory(figure.clients, figure.bars))];
     case "members":
@@ -40,9 +40,13 @@ function drawFigure(figure) {
       return [make("div", { className: "halves" }, ...[figure.rows.slice(0, half), figure.rows.slice(half)].map((rows) => table([["", "client", "request", "answer"], ...rows])))];
     }
     case "cluster":
-      return [drawCluster(figure, (_key, className, _choices, ...children) => make("button", { className, disabled: true }, ...children), 700)[0], legend("A tombstone marks a peer that was removed.")];
-    case "timeline":
-      return drawTimeline(figure, "minmax(66px, 1fr)", "140px");
+      return [drawCluster(figure, (_key, className, _choices, ...children) => make("button", { className, disabled: true }, ...children), 700)[0], legend("A tombstone is only a record: that peer was removed from its store.")];
+    case "timeline": {
+      const [store] = drawTimeline(figure, "minmax(66px, 1fr)", "140px");
+      // A line above each key keeps its lock with it.
+      figure.keys.forEach((_, at) => store.firstElementChild?.appendChild(span("band")).style.setProperty("grid-area", `${2 * at + 2} / 1 / span 2 / -1`));
+      return [store, legend("● A version stands at its commit timestamp. A lock, or ✗ a rollback record, stands at its start timestamp. The axis is not to scale. Each lock is for a put or a deletion, and has no min_commit_ts.")];
+    }
   }
 }
 

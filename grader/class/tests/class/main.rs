@@ -7,6 +7,7 @@ mod support;
 
 mod bases;
 mod cases;
+mod exam;
 mod formats;
 mod hostile;
 mod layouts;

@@ -89,10 +89,7 @@ impl Class {
     }
 
     pub fn run(&self, arguments: &[&str]) -> Ran {
-        let output = self.command(arguments).output().unwrap();
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let code = output.status.code().unwrap_or(-1);
-        Ran { code, out: text(&output.stdout), err: text(&output.stderr) }
+        Ran::of(&mut self.command(arguments))
     }
 
     pub fn command(&self, arguments: &[&str]) -> Command {
@@ -120,6 +117,13 @@ pub fn inject(text: &str, function: &str, code: &str) -> String {
 }
 
 impl Ran {
+    pub fn of(command: &mut Command) -> Self {
+        let output = command.output().unwrap();
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        let code = output.status.code().unwrap_or(-1);
+        Ran { code, out: text(&output.stdout), err: text(&output.stderr) }
+    }
+
     #[track_caller]
     pub fn ends(&self, code: i32) -> &Self {
         assert_eq!(self.code, code, "{}\n{}", self.out, self.err);

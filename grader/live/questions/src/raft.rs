@@ -69,9 +69,8 @@ impl Group {
     fn draw(dice: &mut Dice<'_>) -> Option<Self> {
         let mut group = Group { logs: NODES.map(|_| vec![1]), term: 0, leader: 0 };
         for term in 1..=dice.between(4, 5) as u64 {
-            let rank = |id| (last(group.log(id)).1, group.log(id).len());
-            let beats = |id| NODES.iter().filter(|other| rank(id) >= rank(**other)).count();
-            let leader = dice.some(1, NODES.into_iter().filter(|id| beats(*id) >= MAJORITY))[0];
+            let leader =
+                dice.some(1, NODES.into_iter().filter(|id| group.is_ahead(*id, &NODES)))[0];
             let full = [group.log(leader).clone(), vec![term; dice.between(1, 2)]].concat();
             for (id, log) in NODES.into_iter().zip(&mut group.logs) {
                 if id == leader {
@@ -88,6 +87,16 @@ impl Group {
 
     fn log(&self, id: u64) -> &Log {
         &self.logs[id as usize - 1]
+    }
+
+    /// Returns the last term and the length of a log.
+    fn rank(&self, id: u64) -> (u64, usize) {
+        (last(self.log(id)).1, self.log(id).len())
+    }
+
+    /// Predicts a node's victory. This only chooses situations, and answers no question.
+    fn is_ahead(&self, id: u64, up: &[u64]) -> bool {
+        up.iter().filter(|other| self.rank(id) >= self.rank(**other)).count() >= MAJORITY
     }
 
     fn holders(&self, entry: Entry) -> Vec<u64> {
@@ -125,11 +134,17 @@ impl Group {
     }
 }
 
-/// Which nodes can win the next election? One of them has a shorter log than a loser.
+/// Which nodes can win the next election? Neither the lengths nor the terms alone tell.
 pub(crate) fn election(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
     let Some(group) = Group::draw(dice) else { return Ok(None) };
     let mut up = dice.some(4 + dice.case % 2, NODES);
     up.sort_unstable();
+    let (ahead, behind): (Vec<u64>, Vec<u64>) = up.iter().partition(|id| group.is_ahead(**id, &up));
+    let pairs =
+        || ahead.iter().flat_map(|a| behind.iter().map(|b| (group.rank(*a), group.rank(*b))));
+    if !pairs().any(|(a, b)| a.1 < b.1) || !pairs().any(|(a, b)| a.0 == b.0) {
+        return Ok(None);
+    }
     let (mut winners, mut reasons) = (Vec::new(), Vec::new());
     for id in &up {
         let Election { is_won, voters, .. } = group.elect(dice, &up, *id)?;
@@ -142,27 +157,23 @@ pub(crate) fn election(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
         };
         reasons.push(format!("n{id} {verb}: its log ends with {end}, so it gets {votes}."));
     }
-    let shortest = winners.iter().map(|id| group.log(*id).len()).min();
-    if up.iter().all(|id| winners.contains(id) || Some(group.log(*id).len()) <= shortest) {
-        return Ok(None);
-    }
     reasons.push(
         "A voter compares the last terms first, and then the lengths. Three votes win.".into(),
     );
     let down = NODES.iter().find(|id| !up.contains(id));
     let text = format!(
-        "These are the logs of five voters. {} followers in term {}. One node times out and campaigns alone, and all messages between running nodes arrive.",
-        down.map_or("All are".into(), |id| format!(
-            "n{id} is down, and stays down. The others are"
+        "These are the logs of five voters. {} followers in term {}. Suppose that only one node times out and campaigns, and that each running node answers it.",
+        down.map_or("All of them run, as".into(), |id| format!(
+            "n{id} is down, and stays down. The others run, as"
         )),
         group.term
     );
     let choices = NODES.map(|id| (format!("n{id}"), winners.contains(&id))).into();
-    let part = Part::set("Which nodes would win if they were that node?", choices, reasons);
+    let part = Part::set("Which nodes would win such a campaign?", choices, reasons);
     Ok(Some(Question::new(text, group.figure(&up), [part])))
 }
 
-/// Which entries can still be lost? One of them is on a majority, but has a rival, as in figure 8.
+/// Which entries can still be lost? One of them is on a majority, as in figure 8.
 pub(crate) fn losses(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
     let Some(group) = Group::draw(dice) else { return Ok(None) };
     let all: BTreeSet<Entry> = group.logs.iter().flat_map(entries).collect();
@@ -170,6 +181,11 @@ pub(crate) fn losses(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
     let contested = all.iter().copied().filter(|entry| is_common(entry) && group.has_rival(*entry));
     let Some(trap) = dice.some(1, contested).pop() else { return Ok(None) };
     let others = dice.some(3, all.iter().copied().filter(|entry| ![trap, (1, 1)].contains(entry)));
+    // Otherwise only the entries of all five logs might stay.
+    let is_close = |entry: &Entry| is_common(entry) && group.holders(*entry).len() < NODES.len();
+    if !others.iter().any(|entry| is_close(entry) && !group.has_rival(*entry)) {
+        return Ok(None);
+    }
     let elections = NODES.iter().map(|id| Ok((*id, group.elect(dice, &NODES, *id)?)));
     let elections = elections.collect::<Outcome<Vec<_>>>()?;
 
@@ -181,7 +197,7 @@ pub(crate) fn losses(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
         let anchor =
             later.filter(|one| one.0 >= entry.0 && is_common(one) && !group.has_rival(*one)).min();
         reasons.push(match (danger, anchor) {
-            _ if entry == trap && danger.is_some() != dice.case.is_multiple_of(2) => return Ok(None),
+            _ if entry == trap && danger.is_none() => return Ok(None),
             (Some((id, end)), _) => format!(
                 "{name} can be lost: n{id} lacks it, wins with the votes of {}, and overwrites it.",
                 names(end.voters.iter().copied())
@@ -212,7 +228,8 @@ pub(crate) fn append(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
     let Some(group) = Group::draw(dice) else { return Ok(None) };
     let (id, leader, term) = (*dice.rng.pick(&NODES), group.leader, group.term);
     let (log, full) = (group.log(id), group.log(leader));
-    if id == leader || log.len() < 4 {
+    // In a log that begins with the terms 1, 2 and 3, the indexes might pass for the terms.
+    if id == leader || log.len() < 4 || entries(log).take(3).all(|(index, term)| index == term) {
         return Ok(None);
     }
     let base = dice.between(1, full.len() - 1);
@@ -268,11 +285,13 @@ pub(crate) fn append(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
     );
     let parts = [
         Part::numbers(
-            "What is its log afterwards? Write the term of each entry, from index 1 on.",
+            &format!(
+                "What is n{id}'s log right after this message? Write each entry's term, from index 1 on."
+            ),
             &after,
             why,
         ),
-        Part::numbers("What is its commit index afterwards?", &[known], limit),
+        Part::numbers(&format!("What is n{id}'s commit index then?"), &[known], limit),
     ];
     let figure = json!({ "form": "logs", "nodes": [node(id, "follower", log, commit)] });
     Ok(Some(Question::new(text, figure, parts)))
@@ -282,7 +301,7 @@ pub(crate) fn append(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
 pub(crate) fn members(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
     let (ids, count) = (dice.some(6, 1..=6), dice.between(3, 4));
     let (voters, learners) = ids.split_at(count);
-    let mut reached = dice.some(6, 3..=12);
+    let mut reached = dice.some(6, 3..=29);
     reached.sort_unstable();
     let newest = reached.pop().expect("six indexes");
     let reached: BTreeMap<u64, u64> =

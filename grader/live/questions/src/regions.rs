@@ -52,8 +52,12 @@ impl Cluster {
 
     /// Asks until a store gives the wanted answer.
     fn part(&mut self, dice: &mut Dice<'_>, wanted: &str) -> Option<Part> {
-        let (store, [id, version, conf]) = (0..REQUESTS).find_map(|_| {
-            let (store, map) = (dice.between(1, 4), dice.some(1, self.maps.iter().copied())[0]);
+        let (store, [id, version, conf]) = (0..REQUESTS).find_map(|count| {
+            // Old epochs come first, because they need more thought.
+            let now: Vec<_> = self.regions().iter().map(header).collect();
+            let maps =
+                self.maps.iter().copied().filter(|map| count > REQUESTS / 2 || !now.contains(map));
+            let (store, map) = (dice.between(1, 4), dice.some(1, maps)[0]);
             let [id, version, conf] = map;
             (self.make(&format!("ask s{store} r{id} v{version} c{conf}")) == wanted)
                 .then_some((store, map))
@@ -109,14 +113,8 @@ pub(crate) fn headers(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
             *peer = json!({ "role": peer["role"], "epoch": peer["epoch"], "moves": [] });
         }
     }
-    let mut parts = Vec::<Part>::new();
-    for _ in 0..3 {
-        let wanted = *dice.rng.pick(&ANSWERS);
-        match cluster.part(dice, wanted) {
-            Some(part) if !parts.contains(&part) => parts.push(part),
-            _ => return Ok(None),
-        }
-    }
+    let parts = dice.some(3, ANSWERS).into_iter().map(|wanted| cluster.part(dice, wanted));
+    let Some(parts) = parts.collect::<Option<Vec<_>>>() else { return Ok(None) };
     let text = "This cluster is quiet, and each peer knows its leader. In an epoch, v is the version and c the conf_ver. Each read below names a region and an epoch, but no peer and no term, and its key is in that region. What does the store answer?";
     let stores = [1, 2, 3, 4].map(|id| json!({ "id": id, "states": [], "moves": [] }));
     let figure = json!({ "form": "cluster", "regions": regions, "stores": stores, "plans": [] });

@@ -34,7 +34,7 @@ const RULES: [Rule; 4] = [
     },
     Rule {
         bug: "4B-77",
-        text: "A prewrite never overwrites a lock, not even an expired one.",
+        text: "A prewrite never overwrites another transaction's lock, not even an expired one.",
         scenes: &[
             (
                 "a begin;a prewrite k;wait;b begin;b prewrite k",
@@ -48,7 +48,7 @@ const RULES: [Rule; 4] = [
     },
     Rule {
         bug: "4C-65",
-        text: "A scan also stops at the lock of a key that has no versions yet.",
+        text: "A scan also reports the lock of a key that has no versions yet.",
         scenes: &[
             (
                 "a begin;b begin;a prewrite k;b scan k",
@@ -76,7 +76,7 @@ const RULES: [Rule; 4] = [
     },
 ];
 
-const NONE: &str = "None: a correct store gives these answers.";
+const NONE: &str = "None: a store with all rules gives the same answers.";
 
 /// Returns the answers of the store with this mistake to the moves of a run.
 fn run(moves: &[String], bug: Option<&str>) -> Vec<String> {
@@ -101,7 +101,9 @@ pub(crate) fn missing(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
     let (mut moves, mut ends) = (Vec::new(), Vec::new());
     for (place, rule) in dice.some(3, &RULES).into_iter().enumerate() {
         let (scene, why) = dice.rng.pick(rule.scenes);
-        let names = dice.some(2, [1, 2].map(|number| format!("t{}", 2 * place + number)));
+        // The numbers rise with the start timestamps.
+        let names = if scene.starts_with('a') { [1, 2] } else { [2, 1] }
+            .map(|number| format!("t{}", 2 * place + number));
         let cast = |text: &str| {
             let word = |word| match word {
                 "a" => names[0].clone(),
@@ -140,6 +142,6 @@ pub(crate) fn missing(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
         None => [line.to_string(), String::new(), "all locks expire".into(), String::new()],
     };
     let rows: Vec<_> = (1..).zip(&moves).zip(&seen).map(row).collect();
-    let text = "A store lacks at most one rule. It is empty at first, and gives these answers in this order. Each transaction writes at most one key, and takes its timestamps at begin and at commit. \"scan x\" scans a range with only x in it. \"resolve\" checks the primary of the lock just met, and acts on the answer.";
+    let text = "A store lacks at most one rule. It is empty at first, and gives these answers in this order. Each transaction writes at most one key, and takes its timestamps at begin and at commit. \"scan x\" scans a range with only x in it. \"resolve\" checks the primary of the lock just met, and acts on the answer. A second prewrite is a late copy of the first.";
     Ok(Some(Question::new(text, json!({ "form": "run", "rows": rows }), [part])))
 }

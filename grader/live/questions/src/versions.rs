@@ -14,8 +14,6 @@ const KEYS: [&str; 3] = ["x", "y", "z"];
 const WRITERS: [(&str, &str); 5] =
     [("t1", "red"), ("t2", "blue"), ("t3", "gold"), ("t4", "pink"), ("t5", "teal")];
 
-const LEGEND: &str = "A version stands at its commit timestamp, and a lock or a rollback record at its start timestamp. No lock has a min_commit_ts.";
-
 /// A store after the work of some writers. The transaction t9 has begun somewhere in between.
 struct Scene {
     script: String,
@@ -131,8 +129,9 @@ impl Scene {
                 _ => " It gets the last version that was committed before its snapshot.",
             };
         }
-        let choices =
-            WRITERS.iter().map(|writer| writer.1).filter(|value| self.script.contains(value));
+        let drawn = self.keys.iter().flat_map(|key| records(key).chain([&key["lock"]]));
+        let words: Vec<&str> = drawn.map(|one| text(&one["word"])).collect();
+        let choices = WRITERS.iter().map(|writer| writer.1).filter(|value| words.contains(value));
         Part::one(ask, &choices.chain(["nothing", "locked"]).collect::<Vec<_>>(), &answer, why)
     }
 }
@@ -147,9 +146,9 @@ pub(crate) fn reads(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
     let ask = |key: &Value| scene.read(&format!("It reads {}.", text(&key["name"])), key, "");
     let parts: Vec<Part> = scene.keys.iter().map(ask).collect();
     let count = |answer| parts.iter().filter(|part| part.answer == [answer]).count();
-    let is_varied = count("locked") == (dice.case % 3).min(1) && count("nothing") < 2;
+    let is_varied = count("locked") == (dice.case % 4).min(1) && count("nothing") < 2;
     let text = format!(
-        "The transaction t9 began at {}, and has written nothing. What does the store answer to each of its reads? {LEGEND}",
+        "The transaction t9 began at {}, and has written nothing. What does the store answer to each of its reads?",
         scene.start
     );
     Ok(is_varied.then(|| Question::new(text, scene.figure(), parts)))
@@ -182,7 +181,7 @@ pub(crate) fn prewrites(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
         parts.push(Part::one(format!("It prewrites only {name}."), &ANSWERS, &answer, why));
     }
     let text = format!(
-        "The transaction t9 began at {}, and is optimistic. What does the store answer to each prewrite? Each one meets the store as it is drawn. {LEGEND}",
+        "The transaction t9 began at {}, and is optimistic. What is the first answer to each of these prewrites? Each one meets the store exactly as it is drawn.",
         scene.start
     );
     Ok(Some(Question::new(text, scene.figure(), parts)))
@@ -216,8 +215,14 @@ pub(crate) fn lock(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
         ),
         scene.read(&format!("Right after that, it reads {name} again."), key, &moves),
     ];
+    // In half of the cases, the commit comes too late for the snapshot.
+    if state == "committed"
+        && (key["lock"]["word"] == parts[1].answer[0]) != (dice.case / 3).is_multiple_of(2)
+    {
+        return Ok(None);
+    }
     let text = format!(
-        "The transaction t9 began at {}. It reads {name}, meets its lock, and checks the status of that lock's transaction. Only locks that say so have expired. {LEGEND}",
+        "The transaction t9 began at {}. It reads {name}, hears that {name} is locked, and checks the status of the lock's transaction. A lock has expired only if it is labelled \"expired\".",
         scene.start
     );
     Ok(Some(Question::new(text, scene.figure(), parts)))

@@ -11,7 +11,7 @@ use story::Kind;
 use crate::browser::{self, Browser};
 use crate::page::Page;
 use crate::puzzles::{self, read, root};
-use crate::skip;
+use crate::{exam, skip};
 
 /// A laptop and a phone.
 const SCREENS: [(u32, u32); 2] = [(1280, 720), (390, 664)];
@@ -180,6 +180,69 @@ fn a_cluster_keeps_its_keys_through_splits_and_a_dead_store() {
 
 #[test]
 #[ignore = "needs the built book"]
+fn each_chapter_asks_its_questions_and_marks_them() {
+    let folder = tempfile::tempdir().unwrap();
+    let ([sheets, keys], mut page) = (exam::write(folder.path(), 1, 1), Page::of_book());
+    let answered = keys[0]["questions"].as_array().unwrap();
+    let mut questions = answered.iter().zip(sheets[0]["questions"].as_array().unwrap());
+    for (chapter, count) in [
+        ("chapter-2aa", 1),
+        ("chapter-2ab", 2),
+        ("linearizability", 1),
+        ("chapter-3a", 1),
+        ("chapter-3b", 1),
+        ("chapter-4b", 2),
+        ("chapter-4c", 2),
+    ] {
+        page.play_in(&format!("{chapter}.html#practice"), SCREENS[1]);
+        page.0.until("document.querySelector('.check') !== null");
+        // With the seed of the exam, the module must ask what the program has printed.
+        page.0.eval("Math.random = () => 0; dispatchEvent(new Event('hashchange'))");
+        for (number, (key, sheet)) in (1..).zip(questions.by_ref().take(count)) {
+            page.0.until("document.querySelector('.check')?.textContent === 'Check'");
+            assert_eq!(page.text(".question > p"), sheet["text"]);
+            for (at, part) in (1..).zip(key["parts"].as_array().unwrap()) {
+                let (form, answer) =
+                    (format!("form:nth-of-type({at})"), part["answer"].as_array().unwrap());
+                if part["choices"] == json!([]) {
+                    page.0.eval(&format!(
+                        "document.querySelector('{form} input').value = {}.join(', ')",
+                        part["answer"]
+                    ));
+                } else {
+                    answer.iter().for_each(|one| page.click(&format!("{form} [value={one}]")));
+                }
+            }
+            page.click(".check");
+            assert_eq!(page.text("footer span"), format!("{number} of {number} right"), "{key}");
+            assert!(
+                page.text(".reasons").contains(key["parts"][0]["reasons"][0].as_str().unwrap())
+            );
+            page.click(".check");
+        }
+        page.0.until("document.querySelector('.check').textContent === 'Check'");
+        page.click(".check");
+        assert!(page.text(".reasons").starts_with("✗ The answer is"));
+        assert_eq!(page.0.eval("document.body.scrollWidth <= innerWidth"), true);
+    }
+    assert!(questions.next().is_none());
+}
+
+#[test]
+#[ignore = "needs the built book"]
+fn each_page_of_an_exam_fits_its_paper() {
+    let (folder, mut page) = (tempfile::tempdir().unwrap(), Page::of_book());
+    exam::write(folder.path(), 2, 3);
+    page.0.open(&format!("file://{}/sheets.html", folder.path().display()));
+    assert_eq!(page.text("header b"), "</script><i>Zoë 0");
+    // Letter is the shorter paper. It leaves 973 pixels between the margins.
+    let fits = "[...document.querySelectorAll('article')].map((it) => it.offsetHeight < 973
+        && [...it.querySelectorAll('.store')].every((box) => box.scrollWidth <= box.clientWidth))";
+    assert_eq!(page.0.eval(fits), json!([true; 20].to_vec()));
+}
+
+#[test]
+#[ignore = "needs the built book"]
 fn axe_finds_nothing_serious() {
     let Some(axe) = std::env::var_os("TINYKV_AXE") else {
         return skip::skip("TINYKV_AXE does not name the file axe.min.js of axe-core");
@@ -204,6 +267,9 @@ fn axe_finds_nothing_serious() {
             (won("expired-lock"), ".actor"),
             ("live.html#example=dies-after-commit".into(), ".turn"),
             ("live.html#example=dead-store".into(), ".region"),
+            ("live.html#practice=2ab".into(), ".check"),
+            ("live.html#practice=3b".into(), ".check"),
+            ("live.html#practice=4c".into(), ".check"),
         ] {
             page.visit(&address);
             page.click(button);

@@ -162,7 +162,7 @@ fn explains(rows: &[Value], missing: &str) -> bool {
 
 fn missing_rule(figure: &Value) -> Vec<String> {
     if explains(all(&figure["rows"]), "") {
-        return vec!["None: a correct store gives these answers.".into()];
+        return vec!["None: a store with all rules gives the same answers.".into()];
     }
     let fitting =
         puzzles::all().into_iter().filter(|one| explains(all(&figure["rows"]), text(&one["name"])));
