@@ -108,6 +108,20 @@ fn caught<T>(work: impl FnOnce() -> Outcome<T>) -> Outcome<T> {
         .unwrap_or_else(|panic| Err(Failure::Panicked { message: panic.message, at: panic.at }))
 }
 
+/// The monitors call the third store n3, but the board calls it s3.
+fn about_stores(failure: Failure) -> Stop {
+    let mut stop = Stop::from(failure);
+    let rename = |word: &str| match word.trim_end_matches(|c: char| !c.is_alphanumeric()).as_bytes()
+    {
+        [b'n', b'1'..=b'6'] => word.replacen('n', "s", 1),
+        _ => word.into(),
+    };
+    for text in stop.facts.iter_mut().chain([&mut stop.what]) {
+        *text = text.split_inclusive(|c: char| !c.is_alphanumeric()).map(rename).collect();
+    }
+    stop
+}
+
 impl Scene for Game<'_, '_> {
     fn make(&mut self, words: &[&str]) -> Result<Turn, Stop> {
         let mut turn = Turn::default();
@@ -140,8 +154,9 @@ impl Scene for Game<'_, '_> {
                     }
                     Err(failure) => turn.failure = Some(failure.into()),
                 }
-                turn.broken
-                    .extend(self.world.objection().filter(|_| was_sound).cloned().map(Stop::from));
+                turn.broken.extend(
+                    self.world.objection().filter(|_| was_sound).cloned().map(about_stores),
+                );
                 match words {
                     ["get" | "check", ..] => turn.harm = self.harm(),
                     ["ask", ..] => turn.notation.clone_from(&self.answer),

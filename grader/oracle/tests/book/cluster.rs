@@ -38,6 +38,17 @@ fn check(played: &Played) {
 }
 
 #[test]
+fn a_read_by_hand_gets_the_first_error_and_leaves_the_map_alone() {
+    let before = "stores 4\nput a 1\nsplit m\nlead r1 s2\n";
+    let asks = "ask s4 r1 v2 c1\nexpect RegionNotFound\nask s1 r1 v1 c1\nexpect NotLeader\n\
+        ask s2 r1 v1 c1\nexpect EpochNotMatch\nask s2 r1 v2 c7\nexpect served\n";
+    let played = play(&format!("{before}{asks}"));
+    assert_eq!(played.stop, None, "{played}");
+    let map = |played: &Played| played.board.panels[3].rows[0].text.clone();
+    assert_eq!(map(&played), map(&play(before)));
+}
+
+#[test]
 fn random_moves_raise_no_alarm_and_lose_no_key() {
     for seed in 0..walks(25) {
         let mut rng = Rng::fork(seed, "walk");

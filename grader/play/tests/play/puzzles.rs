@@ -83,6 +83,7 @@ fn only_the_goal_wins() {
             0,
             "read at n1: nothing (contradiction)",
         ),
+        ("overlap", &read("grader/live/solutions/overlap.play"), 0, "two regions of s"),
         ("late-yes", lost_entry, 1, "the goal is different"),
         ("two-votes", "changed its vote", 1, "stops before the goal"),
         ("stale-read", &two_leaders, 1, "no promise is broken"),
