@@ -182,7 +182,12 @@ fn leaders(before: &State, after: &State, pairs: &[(&RegionView, &RegionView)]) 
     let views: Vec<&RegionView> = pairs.iter().map(|(_, new)| *new).collect();
     let changed = || {
         after.leaders.iter().filter(|(id, store)| {
-            before.leaders.get(id) != Some(store) && views.iter().any(|view| view.region == **id)
+            // If a region has lost its leader, an older one may remain on a store that is down.
+            let term = |state: &State, store| state.stores.peers[&(**id, store)].view.term;
+            let is_new = |old: &NodeId| old != *store && term(before, *old) < term(after, **store);
+            before.leaders.get(id).is_none_or(is_new)
+                && after.away.get(store) != Some(&"down")
+                && views.iter().any(|view| view.region == **id)
         })
     };
     let groups = by_store(changed().map(|(id, store)| (*id, *store)), &views);

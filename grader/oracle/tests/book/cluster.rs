@@ -49,6 +49,21 @@ fn a_read_by_hand_gets_the_first_error_and_leaves_the_map_alone() {
 }
 
 #[test]
+fn a_store_that_is_down_does_not_become_the_leader_again() {
+    let played = play(
+        "stores 5\nput a 1\nsplit m\nsplit g\ncrash s1\ncut s5\nschedule\nlead r11 s1\nhold s3\nschedule",
+    );
+    assert!(["s2", "s3"].iter().all(|id| played.to_string().contains(&format!("{id} candidate"))));
+    check(&played);
+}
+
+#[test]
+fn a_member_can_be_removed_and_added_again() {
+    let played = play("stage 3a\ntimeout n1\nrun\ncut n2\nremove n2\nrun\nadd voter n2\nrun");
+    assert_eq!(played.stop, None, "{played}");
+}
+
+#[test]
 fn random_moves_raise_no_alarm_and_lose_no_key() {
     for seed in 0..walks(25) {
         let mut rng = Rng::fork(seed, "walk");

@@ -42,7 +42,10 @@ const CLAIMS: &[Claim] = &[
         s.term() == s.numbers[2] && s.node()["term"] == s.numbers[4] && s.numbers[2] < s.numbers[4]
     }),
     ("is from the higher term", |s| {
-        s.term() > number(&s.node()["term"]) && s.later()["role"] == "follower"
+        // The board has two more names for a follower that is not a voter.
+        let follows =
+            ["follower", "learner", "outsider"].iter().any(|role| s.later()["role"] == *role);
+        s.term() > number(&s.node()["term"]) && follows
     }),
     ("votes, a majority", |s| {
         s.node()["role"] == "candidate"

@@ -148,6 +148,8 @@ impl Discipline {
             if self.matches.0 != new.term {
                 self.matches = (new.term, BTreeMap::new());
             }
+            // A member that is removed and added again starts at 0.
+            self.matches.1.retain(|id, _| new.progress.iter().any(|(member, ..)| member == id));
             for &(follower, matched, _) in &new.progress {
                 let known = self.matches.1.entry(follower).or_insert(matched);
                 if matched < *known {
