@@ -60,7 +60,7 @@ pub fn write() -> Result<bool> {
             "there are no questions about {}; docs/src/exams.md lists the stages that have some",
             order.stages.join(", ")
         );
-        progress.done();
+        progress.step(student);
         Ok(papers(student, questions))
     };
     let share = order.students.len().div_ceil(thread::available_parallelism()?.get());

@@ -79,6 +79,7 @@ export function drawCluster({ regions, stores, plans }, thing, width) {
   });
   const signs = new Map(regions.flatMap(({ peers }) => peers.map(({ role, snapshotFrom }) => (snapshotFrom ? ["⇣", "snapshot on its way"] : PEERS.get(role)))).flatMap((pair) => (pair ? [[pair[0], pair[1]]] : [])));
   const legend = [...(grid.matches(".narrow") ? [...signs].map((pair) => `${pair.join(" ")}.`) : []), "v counts splits, c changes of members. Dashed: out of date."];
+  if (55 + 45 * regions.length > width) legend.unshift(`${regions.length} regions: scroll sideways.`);
   return [scroller("store", "the regions and their peers", grid), make("p", { className: "legend" }, legend.join(" ")), drawPlans(plans)];
 }
 

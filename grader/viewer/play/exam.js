@@ -9,8 +9,8 @@ import { answerOf, drawQuestion } from "./question.js";
 /** @type {{ name: string, isKey: boolean, papers: Paper[] }} */
 const exam = JSON.parse(document.getElementById("data")?.textContent ?? "");
 
-/** The questions that fit on a page of A4 or Letter. */
-const ON_A_PAGE = 3;
+/** The room for questions on a page, in pixels. Letter has 973, for a header of two lines, too. */
+const ROOM = 925;
 
 /**
  * @param {Paper} paper
@@ -26,13 +26,20 @@ function drawPage({ student, code }, place, content) {
  * @param {Paper} paper
  */
 function drawSheet(paper) {
-  const questions = paper.questions.map((question, at) => drawQuestion(question, `${at + 1}. `));
-  const count = 2 * Math.ceil(questions.length / ON_A_PAGE / 2);
-  return Array.from({ length: count }, (_, page) => {
-    const own = questions.slice(page * ON_A_PAGE, (page + 1) * ON_A_PAGE);
-    const notes = own.length < ON_A_PAGE ? [make("p", { className: "legend" }, "Space for your notes.")] : [];
-    return drawPage(paper, `page ${page + 1} of ${count}`, [...own, ...notes]);
+  const probe = document.body.appendChild(make("article", {}));
+  /** @type {HTMLElement[][]} */
+  const pages = [[]];
+  paper.questions.forEach((question, at) => {
+    const drawn = probe.appendChild(drawQuestion(question, `${at + 1}. `));
+    if (probe.offsetHeight > ROOM) {
+      probe.replaceChildren(drawn);
+      pages.push([]);
+    }
+    pages.at(-1)?.push(drawn);
   });
+  probe.remove();
+  if (pages.length % 2 === 1) pages.push([make("p", { className: "legend" }, "This page is for your notes.")]);
+  return pages.map((content, at) => drawPage(paper, `page ${at + 1} of ${pages.length}`, content));
 }
 
 /** @param {Paper} paper */
@@ -47,4 +54,5 @@ function drawKey(paper) {
 }
 
 document.title = `${exam.name}: ${exam.isKey ? "keys" : "sheets"}`;
-for (const paper of exam.papers) document.body.append(...(exam.isKey ? drawKey : drawSheet)(paper));
+// The page is empty while the questions are measured, so each measurement is quick.
+for (const page of exam.papers.flatMap(exam.isKey ? drawKey : drawSheet)) document.body.append(page);

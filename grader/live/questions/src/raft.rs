@@ -344,7 +344,7 @@ pub(crate) fn members(dice: &mut Dice<'_>) -> Outcome<Option<Question>> {
     };
     let is_majority = having(&next, after).len() > next.len() / 2;
     let learners_matter = having(&ids, before).len() != 4;
-    if !learners_matter || (after > before) != (dice.case % 4 > 0) {
+    if !learners_matter || (after == before) != dice.case.is_multiple_of(4) {
         return Ok(None);
     }
     let then = if is_majority {

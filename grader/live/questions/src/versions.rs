@@ -1,5 +1,7 @@
 //! Questions about the versions and locks of three keys. The game of transactions draws and answers.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 use sim::failure::Outcome;
 use sim::link::InProcess;
@@ -87,11 +89,12 @@ impl Scene {
         let picture = play(&script).board.picture;
         let (keys, start) =
             (picture["keys"].as_array()?.clone(), picture["clients"][0]["start"].as_u64()?);
-        let size: usize = keys
-            .iter()
-            .map(|key| records(key).count() + usize::from(key["lock"].is_object()))
-            .sum();
-        let is_fit = keys.len() == KEYS.len() && (count + 1..=count + 3).contains(&size);
+        let drawn = keys.iter().flat_map(|key| records(key).chain([&key["lock"]]));
+        let stamps: Vec<u64> = drawn.filter_map(|one| one["at"].as_u64()).collect();
+        // Each timestamp takes a column of the paper.
+        let is_fit = keys.len() == KEYS.len()
+            && (count + 1..=count + 3).contains(&stamps.len())
+            && BTreeSet::from_iter(&stamps).len() <= 6;
         is_fit.then_some(Scene { script, keys, start })
     }
 

@@ -210,7 +210,9 @@ fn each_chapter_asks_its_questions_and_marks_them() {
                         part["answer"]
                     ));
                 } else {
-                    answer.iter().for_each(|one| page.click(&format!("{form} [value={one}]")));
+                    for one in answer {
+                        page.click(&format!("{form} [value={one}]"));
+                    }
                 }
             }
             page.click(".check");
@@ -236,9 +238,12 @@ fn each_page_of_an_exam_fits_its_paper() {
     page.0.open(&format!("file://{}/sheets.html", folder.path().display()));
     assert_eq!(page.text("header b"), "</script><i>Zoë 0");
     // Letter is the shorter paper. It leaves 973 pixels between the margins.
-    let fits = "[...document.querySelectorAll('article')].map((it) => it.offsetHeight < 973
-        && [...it.querySelectorAll('.store')].every((box) => box.scrollWidth <= box.clientWidth))";
-    assert_eq!(page.0.eval(fits), json!([true; 20].to_vec()));
+    let misfits = "[...document.querySelectorAll('article, .store')]
+        .filter((it) => it.offsetHeight >= 973 || it.scrollWidth > it.clientWidth).map((it) => it.textContent)";
+    assert_eq!(page.0.eval(misfits), json!([]));
+    assert_eq!(page.0.eval("document.querySelectorAll('.question').length"), 60);
+    let counts = "[...document.querySelectorAll('header span')].map((it) => it.textContent.match(/ of (\\d+)/)[1] % 2)";
+    assert_eq!(page.0.eval(&format!("new Set({counts}).has(1)")), false);
 }
 
 #[test]
