@@ -144,6 +144,12 @@ fn a_viva_asks_about_submitted_code_and_runs_it_for_the_answers() {
         .says("What was put is gone.")
         .says("One question is missing");
     assert_eq!(own, course.read(&format!("ada/{LIB}")), "a submission is never written to");
+    // The tests fail with and without the negation, so they say nothing about it.
+    course.write(
+        &format!("bo/{LIB}"),
+        &own.replace("{ stored_under_this_key.cloned() }", "{ None }"),
+    );
+    course.grade(&["viva", "bo", "1"]).ends(0).says("no passing test began to fail");
     course.grade(&["viva", "docs"]).ends(2).complains("is not a submission");
 }
 

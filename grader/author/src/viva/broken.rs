@@ -1,10 +1,13 @@
 //! *Which rule breaks?* Negates a condition in a hole that the student wrote, and runs the tests of
-//! the stage.
+//! the stage that have passed before.
+
+use std::collections::BTreeMap;
 
 use anyhow::{Result, bail};
 use grader::grading::grade::seeds;
 use grader::grading::run::{Job, Runner};
 use grader::grading::verdict::{Outcome, Status};
+use grader::model::course::{Stage, Test};
 use grader::model::tree::Files;
 use syn::spanned::Spanned;
 use syn::visit::Visit;
@@ -14,25 +17,42 @@ use super::{Exam, Own, Question};
 /// The number of conditions to try. Some changes have no effect that a test can see.
 const TRIES: usize = 6;
 
-/// Conditions that no question has used.
-pub(super) struct Places<'e, 'a>(Vec<(&'e Own<'a>, Condition)>);
+/// The material for questions of this kind.
+pub(super) struct Places<'e, 'a> {
+    /// The conditions that no question has used.
+    unused: Vec<(&'e Own<'a>, Condition)>,
+    /// The tests that the unchanged code passes, by stage. Another failure is not the negation's.
+    passing: BTreeMap<&'a str, Vec<&'a Test>>,
+}
 
 pub(super) fn conditions_of<'e, 'a>(exam: &'e Exam<'a>) -> Places<'e, 'a> {
     let of = |own: &'e Own<'a>| conditions(exam.text(own), own).into_iter().map(move |c| (own, c));
-    Places(exam.own.iter().flat_map(of).collect())
+    Places { unused: exam.own.iter().flat_map(of).collect(), passing: BTreeMap::new() }
 }
 
-pub(super) fn ask(exam: &Exam<'_>, Places(places): &mut Places<'_, '_>) -> Result<Question> {
-    if places.is_empty() {
+pub(super) fn ask(exam: &Exam<'_>, places: &mut Places<'_, '_>) -> Result<Question> {
+    let Places { unused, passing } = places;
+    if unused.is_empty() {
         bail!("none of the written holes has a condition");
     }
-    for attempt in 0..TRIES.min(places.len()) as u64 {
-        let (own, condition) = places.swap_remove(exam.draw(2 + (attempt << 8), places.len()));
-        if let Some(outcome) = try_out(exam, own, &condition)? {
-            return Ok(question(exam, own, &condition, &outcome));
+    for attempt in 0..TRIES.min(unused.len()) as u64 {
+        let (own, condition) = unused.swap_remove(exam.draw(2 + (attempt << 8), unused.len()));
+        let stage = own.stage;
+        if !passing.contains_key(&*stage.id) {
+            let all: Vec<&Test> = stage.tests.iter().collect();
+            let outcomes = all.iter().zip(run(exam, stage, exam.sources, &all, false)?);
+            let passed = outcomes.filter(|(_, outcome)| outcome.status == Status::Pass);
+            passing.insert(&stage.id, passed.map(|(test, _)| *test).collect());
+        }
+        if let Some(red) = try_out(exam, own, &condition, &passing[&*stage.id])? {
+            // A second question is about another function, if there is one.
+            if unused.iter().any(|(other, _)| other.hole.id != own.hole.id) {
+                unused.retain(|(other, _)| other.hole.id != own.hole.id);
+            }
+            return Ok(question(exam, own, &condition, &red));
         }
     }
-    bail!("up to {TRIES} conditions were negated, and no test failed");
+    bail!("up to {TRIES} conditions were negated, and no passing test began to fail");
 }
 
 /// A test that fails with a negated condition.
@@ -76,9 +96,14 @@ fn conditions(text: &str, own: &Own<'_>) -> Vec<Condition> {
     finder.found
 }
 
-/// Returns the first test of the stage that fails with the negated condition. Returns `None` if no
+/// Returns the first of these tests that fails with the negated condition. Returns `None` if no
 /// test fails or the code does not build.
-fn try_out(exam: &Exam<'_>, own: &Own<'_>, condition: &Condition) -> Result<Option<Red>> {
+fn try_out(
+    exam: &Exam<'_>,
+    own: &Own<'_>,
+    condition: &Condition,
+    tests: &[&Test],
+) -> Result<Option<Red>> {
     let text = exam.text(own);
     let turned = format!(
         "{}!({}){}",
@@ -88,22 +113,25 @@ fn try_out(exam: &Exam<'_>, own: &Own<'_>, condition: &Condition) -> Result<Opti
     );
     let mut sources = exam.sources.clone();
     sources.insert(own.file.clone(), turned.into());
-    first_red(exam, own, &sources)
+    let outcomes = run(exam, own.stage, &sources, tests, true)?;
+    let red = tests.iter().zip(outcomes).find(|(_, outcome)| outcome.status == Status::Fail);
+    Ok(red.map(|(test, outcome)| Red { test: test.name.clone(), rule: test.rule.clone(), outcome }))
 }
 
-fn first_red(exam: &Exam<'_>, own: &Own<'_>, sources: &Files) -> Result<Option<Red>> {
-    let stage = own.stage;
-    let Some(programs) = (exam.build)(stage, sources)? else { return Ok(None) };
-    exam.progress.phase("with a negated condition", stage.tests.len());
-    let runner = Runner { stop_at_red: true, ..exam.runner.clone() };
-    let job = |test: &grader::model::course::Test| Job {
-        brief: true,
-        ..programs.job(&test.name, seeds(test, None))
-    };
-    let jobs: Vec<Job> = stage.tests.iter().map(job).collect();
-    let outcomes = runner.run(&jobs, exam.progress);
-    let red = stage.tests.iter().zip(outcomes).find(|(_, o)| o.status == Status::Fail);
-    Ok(red.map(|(test, outcome)| Red { test: test.name.clone(), rule: test.rule.clone(), outcome }))
+/// Returns the outcome of each test, or none if the sources do not build.
+fn run(
+    exam: &Exam<'_>,
+    stage: &Stage,
+    sources: &Files,
+    tests: &[&Test],
+    is_negated: bool,
+) -> Result<Vec<Outcome>> {
+    let Some(programs) = (exam.build)(stage, sources)? else { return Ok(Vec::new()) };
+    let phase = if is_negated { "with a negated condition" } else { "with the unchanged code" };
+    exam.progress.phase(phase, tests.len());
+    let runner = Runner { stop_at_red: is_negated, ..exam.runner.clone() };
+    let job = |test: &&Test| Job { brief: true, ..programs.job(&test.name, seeds(test, None)) };
+    Ok(runner.run(&tests.iter().map(job).collect::<Vec<_>>(), exam.progress))
 }
 
 fn question(exam: &Exam<'_>, own: &Own<'_>, condition: &Condition, red: &Red) -> Question {
