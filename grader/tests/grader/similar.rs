@@ -4,6 +4,8 @@
 use author::similar::tokens::{names, tokens};
 use author::similar::winnow::{RUN, WINDOW, prints};
 use grader::generate::cut::{Cut, cut_some};
+use grader::grading::grade::Options;
+use grader::grading::report::progress::Progress;
 use grader::model::track::replaces;
 
 use crate::support::Course;
@@ -151,6 +153,32 @@ fn a_viva_asks_about_submitted_code_and_runs_it_for_the_answers() {
     );
     course.grade(&["viva", "bo", "1"]).ends(0).says("no passing test began to fail");
     course.grade(&["viva", "docs"]).ends(2).complains("is not a submission");
+}
+
+#[test]
+fn a_viva_on_the_track_asks_about_the_students_own_functions() {
+    let reference = &crate::track::trees().track.0;
+    let (course, path) = (reference.course().unwrap(), "project2-raftkv/own-raft/src/node.rs");
+    let helper = "fn helper(x: bool) { if x {} }";
+    let text = "impl Raft for Node { fn start() -> Self { Node {} } }\n".to_owned() + helper;
+    let has_negation = std::cell::Cell::new(false);
+    let build = |_: &_, files: &grader::model::tree::Files| {
+        has_negation
+            .set(has_negation.get() || String::from_utf8_lossy(&files[path]).contains("!(x)"));
+        Ok(None)
+    };
+    let runner = grader::grading::grade::runner(&course, &Options::default()).unwrap();
+    let (stages, sources) =
+        (course.select(&["2aa".into()]).unwrap(), [(path.into(), text.into())].into());
+    author::viva::sheet(
+        (reference, &course, &stages),
+        &sources,
+        (&build, &runner),
+        1,
+        &Progress::silent(),
+    )
+    .unwrap();
+    assert!(has_negation.get());
 }
 
 #[test]

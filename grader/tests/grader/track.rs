@@ -15,7 +15,7 @@ const ELECTION: &str = "project2-raftkv/raft/src/election.rs";
 /// The reference, its starter, the track's reference, and the track's starter.
 pub struct Trees {
     pub holes: (Workspace, Files),
-    track: (Workspace, Files),
+    pub track: (Workspace, Files),
 }
 
 pub fn trees() -> &'static Trees {

@@ -38,7 +38,7 @@ pub(crate) struct Game<'w, 'a> {
     pub world: World<'w, 'a>,
     pub hub: Rc<RefCell<Hub>>,
     pub stores: Rc<RefCell<Stores>>,
-    /// The number of stores that have joined. The others run, but nobody knows of them.
+    /// The number of stores that have joined. The others run, but the scheduler does not know them.
     pub count: u64,
     /// The last acknowledged value of each key.
     pub written: BTreeMap<String, String>,

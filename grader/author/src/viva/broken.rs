@@ -46,8 +46,8 @@ pub(super) fn ask(exam: &Exam<'_>, places: &mut Places<'_, '_>) -> Result<Questi
         }
         if let Some(red) = try_out(exam, own, &condition, &passing[&*stage.id])? {
             // A second question is about another function, if there is one.
-            if unused.iter().any(|(other, _)| other.hole.id != own.hole.id) {
-                unused.retain(|(other, _)| other.hole.id != own.hole.id);
+            if unused.iter().any(|(other, _)| other.function.path != own.function.path) {
+                unused.retain(|(other, _)| other.function.path != own.function.path);
             }
             return Ok(question(exam, own, &condition, &red));
         }

@@ -6,11 +6,14 @@
 //! answer is the real behaviour, not an assumption.
 //!
 //! - [*What is sent next?*](next) Runs a passing test with a trace, and stops the trace where a
-//!   message arrives. A project without messages gets the next question twice instead.
+//!   message arrives.
 //! - [*Which rule breaks?*](broken) Negates a condition in a hole that the student wrote, and runs
 //!   the stage's tests.
 //! - [*What would users see?*](users) Describes a mistake of the zoo in a function that the student
 //!   wrote.
+//!
+//! If the first or the last cannot be made, as in a project without messages or in a Raft of the
+//! student's own design, another condition takes its place.
 //!
 //! A seed selects the questions. So two students can get different ones, and an examiner can print
 //! the same sheet again. The caller's [`Build`] decides where the code runs: `viva` uses no sandbox,
@@ -33,9 +36,9 @@ use grader::grading::report::paint::Paint;
 use grader::grading::report::progress::Progress;
 use grader::grading::run::Runner;
 use grader::model::course::{Course, Hole, Stage};
-use grader::model::holes;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
+use grader::model::{holes, track};
 
 use crate::similar::handed;
 
@@ -50,7 +53,7 @@ pub struct Question {
     pub answer: Vec<String>,
 }
 
-/// A function of the submission that is a hole in the reference.
+/// A function of the submission that is a hole in the reference, or a part of a student's own Raft.
 #[derive(Debug, Clone)]
 struct Own<'a> {
     stage: &'a Stage,
@@ -182,6 +185,18 @@ fn own<'a>(
             }
         }
     }
+    // On the blank-file track, the holes are only the entry points of the student's own design.
+    let folder = track::FILE.replace("track.toml", "src/");
+    if let Some(&Own { stage, hole, .. }) = own.iter().rfind(|own| own.file.starts_with(&folder)) {
+        for (file, function) in functions {
+            let is_new =
+                own.iter().all(|own| own.file != file || own.function.path != function.path);
+            if is_new && file.strip_prefix(&folder).is_some_and(|rest| !rest.starts_with("given/"))
+            {
+                own.push(Own { stage, hole, file, function });
+            }
+        }
+    }
     Ok(own)
 }
 
@@ -214,8 +229,8 @@ impl Exam<'_> {
         let mut conditions = broken::conditions_of(self);
         let first = next::ask(self);
         let second = broken::ask(self, &mut conditions);
-        let first = first.or_else(|why| broken::ask(self, &mut conditions).map_err(|_| why));
-        for made in [first, second, users::ask(self)] {
+        let mut instead = |why| broken::ask(self, &mut conditions).map_err(|_| why);
+        for made in [first.or_else(&mut instead), second, users::ask(self).or_else(&mut instead)] {
             match made {
                 Ok(question) => questions.push(question),
                 Err(why) => left_out.push(format!("{why:#}")),

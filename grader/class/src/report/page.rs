@@ -234,7 +234,7 @@ pub(crate) fn class_with(scores: &[Score], column: Option<&Column>) -> String {
     if column.is_some() {
         body += "<p class=dim>The distribution is that of the column <i>gradebook</i>, which has the numbers to upload.</p>\n";
     }
-    body += "<p class=dim>The points include late days and points by hand. The numbered columns have the tests' points for each stage.</p>\n";
+    body += "<p class=dim>The points include late days and overrides, but only the gradebook has added points. The numbered columns have the tests' points for each stage.</p>\n";
     body += "<h2>Stages</h2>\n<p class=dim>The tests' points of the tested submissions, and how many earned each share of a stage.</p>\n";
     body += "<table><tr><th>stage<th>title<th class=n>mean<th class=n>median<th class=n>0<th class=n>&le;1/4<th class=n>&le;1/2<th class=n>&le;3/4<th class=n>&lt;1<th class=n>all<th></tr>\n";
     for stage in &overview.stages {

@@ -1,7 +1,7 @@
 //! Prepares the conversation with a student: a sheet of [questions](author::viva) about their code.
 //!
 //! The answers come from running that code and changed copies of it, in the sandbox of the grading.
-//! The seed hashes the secret and the student, so that nobody can prepare for the questions.
+//! The seed hashes the secret and the student, so that the questions cannot be predicted.
 
 use std::fs;
 use std::path::Path;

@@ -96,7 +96,7 @@ pub(crate) fn order(
     match receivers(&witness.sent, MessageType::MsgTimeoutNow) {
         Some(heir) => said.push(format!("n{id} tells {heir} to campaign at once.")),
         None if said.len() == 1 && refusal.is_none() => {
-            said.push(format!("n{id} tells nobody to campaign yet."));
+            said.push(format!("n{id} tells no node to campaign yet."));
         }
         None => {}
     }
