@@ -8,8 +8,9 @@
 //!   until one is that case. Otherwise the common cases would make guessing pay.
 //! - **A similar size**, so that the sheets of an exam take the same time.
 //!
-//! [`raft`] has the questions about votes, logs and members, [`history`] the one about linearizability, and
-//! [`regions`] the one about epochs. [`versions`] and [`rules`] are about transactions.
+//! [`raft`] has the questions about votes, logs and members, [`history`] the one about
+//! linearizability, and [`regions`] the one about epochs. [`versions`] and [`rules`] are about
+//! transactions.
 //!
 //! Like the crate above, this is a program and a WebAssembly module. `grader/play` builds it in the
 //! scratch copy with the puzzles' mistakes, which [`rules`] needs. `grader/viewer/play/question.js`
