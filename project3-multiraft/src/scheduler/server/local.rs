@@ -6,9 +6,13 @@
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use axum::Router;
+use axum::body::Body;
 use axum::extract::Request;
+use axum::http::header::CONTENT_TYPE;
+use futures_util::StreamExt as _;
 use futures_util::future::{join_all, select_all};
 use standalone::server::net::through_loopback;
 use standalone::server::{Stop, task};
@@ -19,6 +23,9 @@ use tonic::codegen::Service as _;
 use super::{Driver, Options, Scheduler, Settings};
 use crate::process::AnyError;
 use crate::scheduler::Cluster;
+
+/// The time between two checks whether an open dashboard still shows the leader.
+const LEADER_CHECK: Duration = Duration::from_millis(500);
 
 type PagesOf = Box<dyn FnMut(Arc<Driver>) -> Router + Send>;
 
@@ -206,11 +213,33 @@ fn choose_ports(addresses: &[String]) -> Result<Vec<String>, AnyError> {
 }
 
 /// Returns pages that pass each request to the leader, or to any member during an election.
+///
+/// A stream of events ends when another member leads. The browser then asks again, and reaches it.
 fn to_leader(members: watch::Receiver<Vec<(Arc<Driver>, Router)>>) -> Router {
     Router::new().fallback(move |request: Request| {
-        let members = members.borrow();
-        let serves = |driver: &Driver| driver.member(|member| member.serves()) == Some(true);
-        let chosen = members.iter().find(|(driver, _)| serves(driver)).or(members.first());
-        chosen.map(|(_, pages)| pages.clone()).unwrap_or_default().call(request)
+        let members = members.clone();
+        async move {
+            let first = members.borrow().first().cloned();
+            let Some((driver, mut pages)) = leader(&members).or(first) else {
+                return Router::new().call(request).await;
+            };
+            let response = pages.call(request).await?;
+            if response.headers().get(CONTENT_TYPE).is_none_or(|kind| kind != "text/event-stream") {
+                return Ok(response);
+            }
+            // The stream must not keep the files of a killed member open.
+            let driver = Arc::downgrade(&driver);
+            let replaced = async move {
+                while leader(&members).is_none_or(|(new, _)| Arc::downgrade(&new).ptr_eq(&driver)) {
+                    tokio::time::sleep(LEADER_CHECK).await;
+                }
+            };
+            Ok(response.map(|body| Body::from_stream(body.into_data_stream().take_until(replaced))))
+        }
     })
+}
+
+fn leader(members: &watch::Receiver<Vec<(Arc<Driver>, Router)>>) -> Option<(Arc<Driver>, Router)> {
+    let serves = |driver: &Driver| driver.member(|member| member.serves()) == Some(true);
+    members.borrow().iter().find(|(driver, _)| serves(driver)).cloned()
 }

@@ -183,7 +183,10 @@ async fn a_deadlock_over_two_stores_is_reported(cluster: &Cluster, client: &Tran
             let context = Some(Context { resource_group_tag: key.into(), ..context });
             let request = lock(Op::PessimisticLock, &[key.into()], start);
             let request = PessimisticLockRequest { context, ..request };
-            let mut answer = store.kv_pessimistic_lock(request).await.ok()?.into_inner();
+            let answer = store.kv_pessimistic_lock(request).await.map(tonic::Response::into_inner);
+            // A failed test shows these lines.
+            println!("{start} asks for {key}: {answer:?}");
+            let mut answer = answer.ok()?;
             match answer.errors.pop() {
                 Some(error) => error.deadlock.map(Some),
                 None => answer.region_error.is_none().then_some(None),
