@@ -42,7 +42,7 @@ function drawFigure(figure) {
     case "cluster":
       return [drawCluster(figure, (_key, className, _choices, ...children) => make("button", { className, disabled: true }, ...children), 700)[0], legend("A tombstone is only a record: that peer was removed from its store.")];
     case "timeline": {
-      const [store] = drawTimeline(figure, "minmax(74px, 1fr)", "140px");
+      const [store] = drawTimeline(figure, "minmax(72px, 1fr)", "138px");
       // A line above each key keeps its lock with it.
       figure.keys.forEach((_, at) => store.firstElementChild?.appendChild(span("band")).style.setProperty("grid-area", `${2 * at + 2} / 1 / span 2 / -1`));
       return [store, legend("● A version stands at its commit timestamp. A lock, or ✗ a rollback record, stands at its start timestamp. The axis is not to scale. Each lock is for a put or a deletion, and has no min_commit_ts.")];
