@@ -10,7 +10,8 @@ use tar::Archive;
 use tempfile::TempDir;
 use tikv_client::{KvPair, RawClient, Snapshot, TransactionClient, TransactionOptions};
 
-const FORMAT_2: [&str; 2] = ["2695d07", "adadcee1"];
+const FORMAT_1: [&str; 2] = ["b1f549f", "41ba338"];
+const FORMAT_2: [&str; 3] = ["2695d07", "adadcee1", "fafe28be"];
 
 fn unpack(name: &str) -> TempDir {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name);
@@ -76,8 +77,9 @@ async fn a_standalone_server_of_b1f549f() {
 
 #[tokio::test]
 async fn clusters_with_one_scheduler() {
-    let stopped = ["b1f549f", "41ba338", "2695d07", "adadcee1"].map(|commit| (commit, "stopped"));
-    for (commit, end) in stopped.into_iter().chain([("b1f549f", "killed"), ("41ba338", "killed")]) {
+    let stopped = FORMAT_1.into_iter().chain(FORMAT_2).map(|commit| (commit, "stopped"));
+    let killed = FORMAT_1.map(|commit| (commit, "killed"));
+    for (commit, end) in stopped.chain(killed) {
         println!("the {end} cluster of {commit}");
         let data = unpack(&format!("{commit}/cluster-{end}.tar.gz"));
         for _ in 0..2 {
