@@ -168,7 +168,8 @@ async fn a_deadlock_over_two_stores_is_reported(cluster: &Cluster, client: &Tran
     let now = async || until("a timestamp", async || client.current_timestamp().await.ok()).await;
     let far = until("leaders on two stores", async || {
         let near = leader(cluster, KEYS[0]).await?;
-        for key in KEYS {
+        // The first key's leader may move in the meantime, and a deadlock needs two keys.
+        for &key in &KEYS[1..] {
             if leader(cluster, key).await? != near {
                 return Some(key);
             }
@@ -183,10 +184,7 @@ async fn a_deadlock_over_two_stores_is_reported(cluster: &Cluster, client: &Tran
             let context = Some(Context { resource_group_tag: key.into(), ..context });
             let request = lock(Op::PessimisticLock, &[key.into()], start);
             let request = PessimisticLockRequest { context, ..request };
-            let answer = store.kv_pessimistic_lock(request).await.map(tonic::Response::into_inner);
-            // A failed test shows these lines.
-            println!("{start} asks for {key}: {answer:?}");
-            let mut answer = answer.ok()?;
+            let mut answer = store.kv_pessimistic_lock(request).await.ok()?.into_inner();
             match answer.errors.pop() {
                 Some(error) => error.deadlock.map(Some),
                 None => answer.region_error.is_none().then_some(None),
