@@ -70,7 +70,10 @@ def check_server(folder):
     wanted = {"LICENSE": "Apache", "LICENSE-LIBRARIES": "==== redb", "tinykv.1": r"advertise\-addr"}
     for name, part in wanted.items():
         assert part in (folder / name).read_text(encoding="utf-8"), f"{name} lacks {part}"
-    assert "==== rustls " in (folder / "LICENSE-LIBRARIES").read_text(encoding="utf-8"), "no TLS"
+    licences = (folder / "LICENSE-LIBRARIES").read_text(encoding="utf-8")
+    assert "==== rustls " in licences, "no TLS"
+    if "==== libmimalloc-sys " in licences:
+        assert "Microsoft Corporation" in licences, "LICENSE-LIBRARIES lacks mimalloc's own licence"
     check_program(folder / "tinykv", (folder / "tinykv@.service").read_text())
 
 

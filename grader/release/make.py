@@ -17,6 +17,7 @@ import manual
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
+LICENCE_NAMES = ("LICEN", "COPYING", "COPYRIGHT", "NOTICE")
 
 
 def cargo(*arguments):
@@ -43,8 +44,9 @@ def library_licences(program=("--package=txn", "--features=tls")):
     for crate in json.loads(metadata)["packages"]:
         if crate["source"] and (crate["name"], "v" + crate["version"]) in linked:
             texts.append(f"==== {crate['name']} {crate['version']}: {crate['license']}")
-            for file in sorted(Path(crate["manifest_path"]).parent.iterdir()):
-                if file.is_file() and file.name.upper().startswith(("LICEN", "COPY", "NOTICE")):
+            # A crate that bundles other code, such as mimalloc, keeps its licence in a subfolder.
+            for file in sorted(Path(crate["manifest_path"]).parent.rglob("*")):
+                if file.is_file() and file.name.upper().startswith(LICENCE_NAMES):
                     texts.append(file.read_text(encoding="utf-8", errors="replace"))
     return "\n\n".join(texts)
 
