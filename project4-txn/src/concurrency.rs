@@ -39,11 +39,14 @@
 //! # Invariants
 //!
 //! - `max_ts` never decreases. It is never [`TimeStamp::MAX`], and never above the *horizon*, the
-//!   highest timestamp that the oracle can have issued.
+//!   highest timestamp that the oracle can have issued. The oracle's time can jump, so a request
+//!   with a timestamp above the horizon first asks the oracle (see `oracle`).
 //! - A memory lock exists from the moment that its `min_commit_ts` is chosen until the write is in
 //!   the storage or has definitely failed. If the outcome of the write is unknown, the memory lock
 //!   stays. It is removed when another write changes the key's lock, or when this store becomes the
 //!   leader of the key's range again.
+
+mod oracle;
 
 use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
@@ -55,6 +58,8 @@ use proto::kvrpcpb::KeyError;
 use crate::mvcc::key::encode;
 use crate::mvcc::{Lock, Reading};
 use crate::{Result, TimeStamp};
+#[cfg(feature = "server")]
+pub(crate) use oracle::{HorizonFuture, Oracle};
 
 /// The timestamps and memory locks of a store, shared by all its regions. Clones share the state.
 #[derive(Clone, Default)]
@@ -69,6 +74,7 @@ struct State {
     max_ts: TimeStamp,
     /// See [`Concurrency::raise_horizon`].
     horizon: Option<TimeStamp>,
+    oracle: Option<Arc<dyn oracle::Oracle>>,
     safe_point: TimeStamp,
     /// The scheduler's safe point, or `None` if this store has no scheduler.
     scheduler_safe_point: Option<TimeStamp>,
@@ -142,10 +148,10 @@ impl Concurrency {
 
     /// Refuses a read in the future, because new versions may still appear below its timestamp.
     fn check_horizon(&self, ts: TimeStamp) -> Result<()> {
-        let horizon = self.state().horizon();
-        if ts == TimeStamp::MAX || ts <= horizon {
+        if !self.is_above_horizon(ts) {
             return Ok(());
         }
+        let horizon = self.state().horizon();
         let abort =
             format!("timestamp {ts} is from the future: the oracle is not yet at {horizon}");
         Err(KeyError { abort, ..Default::default() }.into())
@@ -231,6 +237,11 @@ impl Concurrency {
     /// Marks `region` as in sync. The oracle must have issued `ts` after this leadership began. A
     /// call for an earlier leadership only raises `max_ts`.
     pub fn sync(&self, region: u64, leadership: u64, ts: TimeStamp) {
+        // The oracle's time may have jumped. `max_ts` must follow, or a commit could land below a
+        // read that the previous leader has served.
+        if self.is_above_horizon(ts) {
+            self.raise_horizon(ts);
+        }
         self.raise(ts);
         let mut state = self.state();
         if state.unsynced.get(&region) == Some(&leadership) {

@@ -64,6 +64,7 @@ impl<S: Storage> TxnApi<S> {
         need_commit_ts: bool,
     ) -> Result<(Box<dyn StorageReader>, Reading)> {
         keys.iter().try_for_each(|key| check_key_len(key))?;
+        self.wait_for_horizon(version).await?;
         let mut reading = reading(context, version);
         if need_commit_ts {
             // A lock does not show its commit timestamp, so the client must resolve it first.
@@ -100,6 +101,7 @@ impl<S: Storage> TxnApi<S> {
         } else {
             (&request.start_key, &request.end_key)
         };
+        self.wait_for_horizon(request.version).await?;
         if level == IsolationLevel::Rc {
             self.concurrency.begin_read(&reading, [])?;
         } else {
@@ -133,6 +135,7 @@ impl<S: Storage> TxnApi<S> {
     pub async fn kv_scan_lock(&self, request: ScanLockRequest) -> Result<ScanLockResponse> {
         let context = context(request.context.as_ref());
         let reading = Reading::at(request.max_version.into());
+        self.wait_for_horizon(request.max_version).await?;
         self.concurrency.begin_scan(&reading, &request.start_key, &request.end_key)?;
         let reader = self.storage.reader(&context).await?;
         // An empty start key means the whole region.
@@ -188,10 +191,17 @@ impl<S: Storage> TxnApi<S> {
 
     /// Raises `max_ts` to timestamps that a client has sent, so that this store never chooses them
     /// for a commit.
-    pub(super) fn note(&self, timestamps: impl IntoIterator<Item = u64>) {
-        for ts in timestamps {
+    ///
+    /// # Errors
+    /// The errors of [`TxnApi::wait_for_horizon`].
+    pub(super) async fn note(&self, timestamps: &[u64]) -> Result<()> {
+        // One answer of the oracle covers all timestamps of the request.
+        let points_in_time = timestamps.iter().copied().filter(|&ts| ts != u64::MAX);
+        self.wait_for_horizon(points_in_time.max().unwrap_or_default()).await?;
+        for &ts in timestamps {
             self.concurrency.raise(TimeStamp::new(ts));
         }
+        Ok(())
     }
 }
 

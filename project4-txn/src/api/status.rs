@@ -120,7 +120,7 @@ impl<S: Storage> TxnApi<S> {
             return Ok(CheckTxnStatusResponse::default());
         }
         let context = context(request.context.as_ref());
-        self.note([request.lock_ts, request.caller_start_ts]);
+        self.note(&[request.lock_ts, request.caller_start_ts]).await?;
         let mut status = self.status_now(&context, request, report_missing).await?;
         if let Some(lock) = commands::outlived(request, &status) {
             // This is rare, and its future is large.

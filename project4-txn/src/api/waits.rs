@@ -12,14 +12,14 @@ use super::{TxnApi, context};
 use crate::commands::{self, Decided, Locking};
 use crate::lock_wait::Wait;
 use crate::timer::{Sleep, before};
-use crate::{Error, Result};
+use crate::{Error, Result, TimeStamp};
 
 /// The longest wait for a lock, in milliseconds. It is also the default if a request does not set a
 /// timeout. Official clients limit each call to two seconds.
 const MAX_LOCK_WAIT_MS: u64 = 1_000;
 
-/// The longest wait for a region to be in sync, in milliseconds.
-const SYNC_HOLD_MS: u64 = 1_000;
+/// The longest wait for a timestamp of the oracle, in milliseconds.
+const ORACLE_WAIT_MS: u64 = 1_000;
 
 /// The result of one attempt to lock.
 enum Attempt {
@@ -58,6 +58,7 @@ impl<S: Storage> TxnApi<S> {
         request: &PessimisticLockRequest,
     ) -> Result<PessimisticLockResponse> {
         self.check_age(request.start_version)?;
+        self.wait_for_horizon(request.start_version.max(request.for_update_ts)).await?;
         let context = context(request.context.as_ref());
         let mut patience: Option<Sleep> = None;
         loop {
@@ -120,11 +121,30 @@ impl<S: Storage> TxnApi<S> {
         if self.concurrency.is_synced(region) {
             return Ok(());
         }
-        let mut sleep = self.timer.sleep(SYNC_HOLD_MS);
+        let mut sleep = self.timer.sleep(ORACLE_WAIT_MS);
         if before(self.concurrency.synced(region), &mut sleep).await {
             return Ok(());
         }
         Err(later(format!("region {region} has a new leader that has no timestamp yet: retry")))
+    }
+
+    /// Asks the oracle for its time if a client's timestamp is above the horizon. Call this before
+    /// the timestamp is checked or raises `max_ts`, and without latches.
+    ///
+    /// # Errors
+    /// `StaleCommand`, if the oracle is silent for a second. The timestamp may be valid, so the
+    /// client must retry.
+    pub(super) async fn wait_for_horizon(&self, ts: u64) -> Result<()> {
+        if !self.concurrency.is_above_horizon(TimeStamp::new(ts)) {
+            return Ok(());
+        }
+        let mut sleep = self.timer.sleep(ORACLE_WAIT_MS);
+        if before(self.concurrency.ask_oracle(), &mut sleep).await {
+            return Ok(());
+        }
+        Err(later(format!(
+            "cannot check timestamp {ts}, because the oracle does not answer: retry"
+        )))
     }
 }
 
@@ -134,3 +154,6 @@ pub(super) fn later(message: String) -> Error {
         errorpb::Error { message, stale_command: Some(StaleCommand {}), ..Default::default() };
     Error::Storage(standalone::Error::Region(Box::new(error)))
 }
+
+#[cfg(all(test, feature = "server"))]
+mod tests;

@@ -37,6 +37,7 @@ impl<S: Storage> TxnApi<S> {
     pub async fn kv_prewrite(&self, request: PrewriteRequest) -> Result<PrewriteResponse> {
         check_prewrite(&request)?;
         self.check_age(request.start_version)?;
+        self.wait_for_horizon(request.start_version.max(request.for_update_ts)).await?;
         let context = context(request.context.as_ref());
         if request.use_async_commit || request.try_one_pc {
             return self.prewrite_and_promise(&context, &request).await;
@@ -124,7 +125,7 @@ impl<S: Storage> TxnApi<S> {
     ) -> Result<BatchRollbackResponse> {
         request.keys.retain(|key| can_be_locked(key));
         let context = context(request.context.as_ref());
-        self.note([request.start_version]);
+        self.note(&[request.start_version]).await?;
         let mut primary_went = false;
         loop {
             let attempt = self.execute(&context, &request.keys, |reader| {
@@ -170,7 +171,7 @@ impl<S: Storage> TxnApi<S> {
             return Ok(CleanupResponse::default());
         }
         let context = context(request.context.as_ref());
-        self.note([request.start_version]);
+        self.note(&[request.start_version]).await?;
         let ask =
             || self.execute(&context, [&request.key], |reader| commands::cleanup(reader, &request));
         let answer = ask().await;
@@ -222,7 +223,7 @@ impl<S: Storage> TxnApi<S> {
             return Ok(CheckSecondaryLocksResponse::default());
         }
         let context = context(request.context.as_ref());
-        self.note([request.start_version]);
+        self.note(&[request.start_version]).await?;
         self.execute(&context, &request.keys, |reader| {
             commands::check_secondary_locks(reader, &request)
         })
@@ -257,8 +258,9 @@ impl<S: Storage> TxnApi<S> {
     ) -> Result<ResolveLockResponse> {
         check_resolve(&request)?;
         let context = context(request.context.as_ref());
-        self.note([request.start_version]);
-        self.note(request.txn_infos.iter().map(|info| info.txn));
+        let mut transactions = vec![request.start_version];
+        transactions.extend(request.txn_infos.iter().map(|info| info.txn));
+        self.note(&transactions).await?;
         self.execute_on_locks(&context, &request, |reader, keys| {
             commands::resolve_lock(reader, &request, keys)
         })
@@ -274,6 +276,7 @@ impl<S: Storage> TxnApi<S> {
     pub async fn kv_gc(&self, request: GcRequest) -> Result<GcResponse> {
         let context = context(request.context.as_ref());
         let safe_point = TimeStamp::new(request.safe_point);
+        self.wait_for_horizon(request.safe_point).await?;
         // First refuse older prewrites, which might no longer find their transaction's rollback
         // record.
         self.concurrency.raise_safe_point(safe_point)?;

@@ -130,3 +130,14 @@ fn a_future_timestamp_does_not_move_max_ts() {
     concurrency.raise_horizon(ts(2_000));
     assert!(may_read(&concurrency, 2_000));
 }
+
+/// The previous leader may have served a read at any timestamp up to the one of the sync. If the
+/// oracle's time has jumped, that timestamp is above this store's horizon.
+#[test]
+fn a_new_leader_follows_a_jump_of_the_oracle() {
+    let concurrency = Concurrency::new();
+    concurrency.raise_horizon(ts(1_000));
+    concurrency.unsync(1, 7);
+    concurrency.sync(1, 7, ts(5_000));
+    assert_eq!(concurrency.promise(ts(11), lock(), [KEY]).min_commit_ts(), ts(5_001));
+}

@@ -68,9 +68,9 @@ fn serve(
         .with_elsewhere(Arc::new(AllRegions::new(pd.clone())));
     if !pd.is_raw_only() {
         tokio::spawn(task(leaderships.clone().synchronise(pd.clone(), stop.clone())));
-        let oracle =
-            horizon::Oracle::Scheduler(Box::new(pd.clone()), LastTimestamp::load(data, store));
-        tokio::spawn(task(horizon::follow(concurrency.clone(), oracle, stop.clone())));
+        concurrency.set_oracle(pd.clone());
+        let seen = LastTimestamp::load(data, store);
+        tokio::spawn(task(horizon::follow(concurrency.clone(), pd.clone(), seen, stop.clone())));
         let (led, sweeper) = (leaderships.clone(), gc::Sweeper::new(txn.clone(), tracker.clone()));
         tokio::spawn(task(gc::collect(sweeper, concurrency, led, pd.clone(), stop.clone())));
         tokio::spawn(task(deadlocks::detect(

@@ -24,7 +24,7 @@ use tonic::Status;
 use crate::{Concurrency, TimeStamp};
 
 /// The time between two attempts to get a timestamp.
-const PAUSE: Duration = Duration::from_millis(100);
+pub(super) const PAUSE: Duration = Duration::from_millis(100);
 
 /// The time limit for one attempt.
 const TIMEOUT: Duration = Duration::from_secs(2);

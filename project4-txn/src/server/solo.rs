@@ -20,7 +20,6 @@ use standalone::{Result, StandaloneStorage, Storage};
 use tokio::task::JoinSet;
 
 use super::gc::Sweeper;
-use super::horizon::{self, Horizon, Oracle};
 use super::tracked::Tracker;
 use super::{Part, TokioTimer, TxnService};
 use crate::{Concurrency, TimeStamp, TxnApi};
@@ -43,8 +42,11 @@ const SAFE_POINT_EVERY: Duration = Duration::from_secs(1);
 
 /// Learns the safe point that PD has saved.
 async fn learn_safe_point<S: Storage>(ledger: &Ledger<S>, concurrency: &Concurrency) -> Result<()> {
-    let saved = ledger.load(Entry::GcSafePoint).await?;
-    if let Err(error) = concurrency.learn_safe_point(saved.into()) {
+    let saved = TimeStamp::new(ledger.load(Entry::GcSafePoint).await?);
+    if concurrency.is_above_horizon(saved) {
+        concurrency.ask_oracle().await;
+    }
+    if let Err(error) = concurrency.learn_safe_point(saved) {
         tracing::warn!(%error, "ignored PD's safe point");
     }
     Ok(())
@@ -126,8 +128,8 @@ impl Solo {
         let stop = Stop::new();
         let scheduler = PdService::new(cluster, ledger, stop.clone()).await?;
 
-        let here = Oracle::Here(Horizon::at(bound.max(SystemClock.unix_millis())));
-        tokio::spawn(task(horizon::follow(concurrency.clone(), here, stop.clone())));
+        concurrency.set_oracle(Ledger::new(storage.clone()));
+        concurrency.ask_oracle().await;
         let ledger = Ledger::new(storage.clone());
         tokio::spawn(task(follow_safe_point(ledger, concurrency.clone(), stop.clone())));
         let txn = TxnApi::new(regions, latches, concurrency.clone(), Arc::new(TokioTimer));

@@ -1,6 +1,7 @@
 //! Clusters of real processes: failures, repairs, upgrades and metrics.
 
 pub(crate) mod budgets;
+pub(crate) mod clock_jumps;
 pub(crate) mod copies;
 pub(crate) mod costs;
 pub(crate) mod data_dirs;

@@ -1,0 +1,49 @@
+//! The question to the oracle that comes before a timestamp is refused or ignored.
+//!
+//! The horizon is only the store's estimate. The oracle follows a wall clock, and that clock can
+//! jump: a laptop wakes up, and the next timestamp is an hour above the last one. A timestamp above
+//! the horizon is therefore either invalid or very new, and only the oracle can tell which.
+//!
+//! Whatever a request carries was issued before the request arrived. So the answer to a question
+//! that the store asks *after* the arrival covers every valid timestamp in it. An answer that was
+//! already on its way would not, so each request asks for itself. This is rare: the first answer
+//! raises the horizon for all later requests.
+
+use std::future::Future;
+use std::pin::Pin;
+
+use super::Concurrency;
+use crate::TimeStamp;
+
+/// The future of [`Oracle::horizon`].
+pub(crate) type HorizonFuture<'a> = Pin<Box<dyn Future<Output = TimeStamp> + Send + 'a>>;
+
+/// The source of timestamps, as a store sees it.
+pub(crate) trait Oracle: Send + Sync + 'static {
+    /// Returns a timestamp that is at least as large as each one issued before this call. It keeps
+    /// asking until it has an answer, so the caller sets the time limit.
+    fn horizon(&self) -> HorizonFuture<'_>;
+}
+
+impl Concurrency {
+    /// Sets the oracle that [`Concurrency::ask_oracle`] asks.
+    #[cfg(any(feature = "server", test))]
+    pub(crate) fn set_oracle(&self, oracle: impl Oracle) {
+        self.state().oracle = Some(std::sync::Arc::new(oracle));
+    }
+
+    /// Returns true if `ts` is above the horizon. [`TimeStamp::MAX`] never is, because it means
+    /// "the newest version" and is not a point in time.
+    pub(crate) fn is_above_horizon(&self, ts: TimeStamp) -> bool {
+        ts != TimeStamp::MAX && ts > self.state().horizon()
+    }
+
+    /// Raises the horizon to the oracle's present time. An older timestamp that is still above the
+    /// horizon afterwards is invalid. Without an oracle, this does nothing.
+    pub(crate) async fn ask_oracle(&self) {
+        let oracle = self.state().oracle.clone();
+        if let Some(oracle) = oracle {
+            self.raise_horizon(oracle.horizon().await);
+        }
+    }
+}
