@@ -3,6 +3,9 @@
 //! The clone has just built the grader and its dependencies, and the starter needs the same ones.
 //! So their builds are copied. Those of the projects never are, because they have the solutions. If
 //! cargo does not accept a copy, it only builds that crate again.
+//!
+//! The copies go only into a build folder that this command makes. One that exists may be the
+//! clone's under another name, hold other projects, or share its files with the clone already.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -62,7 +65,7 @@ fn copy_time(from: &Path, to: &Path) -> io::Result<()> {
 fn copy_builds(clone: &Workspace, starter: &Workspace) -> Result<()> {
     let [from, to] =
         [clone, starter].map(|workspace| workspace.build_folders().build.join("debug"));
-    if from == to || !from.is_dir() {
+    if !from.is_dir() || to.exists() {
         return Ok(());
     }
     let lock: DocumentMut = starter.read("Cargo.lock")?.parse()?;
@@ -82,6 +85,9 @@ fn copy_builds(clone: &Workspace, starter: &Workspace) -> Result<()> {
             wanted.contains(name.rsplit(['/', '\\']).next()?).then_some(hash)
         })
         .collect();
+    fs::create_dir_all(to.with_file_name(""))?;
+    // This fails if the folder has appeared meanwhile, so the cleanup below removes only our own.
+    fs::create_dir(&to)?;
     let mut copied = files.iter().filter(|file| hash_in(file).is_some_and(|h| hashes.contains(h)));
     let result = copied.try_for_each(|file| copy(&from.join(file), &to.join(file)));
     if result.is_err() {
@@ -125,34 +131,52 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Makes the first commit. Returns what has happened, and what is left to the student.
 fn commit(root: &Path) -> String {
-    let git = |arguments: &[&str]| {
-        let mut git = Command::new("git");
-        // Otherwise git may invent an identity from the machine's name.
-        git.args(["-c", "user.useConfigOnly=true"]).args(arguments).current_dir(root);
-        git.env_remove("GIT_DIR").env_remove("GIT_WORK_TREE").env_remove("GIT_INDEX_FILE");
-        let output = git.stdin(Stdio::null()).output().map_err(|_| None)?;
-        let said = String::from_utf8_lossy(&output.stderr).trim().lines().last().map(str::to_owned);
-        if output.status.success() { Ok(()) } else { Err(said.or(Some(output.status.to_string()))) }
-    };
+    let git = |arguments: &[&str]| git(root, arguments);
     let finish = "  git add --all\n  git commit -m Start\n";
-    match git(&["init"]).and_then(|()| git(&["add", "--all"])) {
+    let failed = |why: &str| {
+        format!(
+            "note: git made no first commit: {why}\nCorrect that, and then run in that folder:\n  git init\n{finish}"
+        )
+    };
+    match git(&["init"]).and_then(|_| git(&["add", "--all"])) {
         Err(None) => {
             return format!(
                 "note: git is not installed, so there is no first commit. Install it, and then run in that folder:\n  git init\n{finish}"
             );
         }
-        Err(Some(why)) => return format!("note: git made no first commit: {why}\n"),
-        Ok(()) => {}
+        Err(Some(why)) => return failed(&why),
+        Ok(_) => {}
     }
     if git(&["var", "GIT_COMMITTER_IDENT"]).is_err() {
         return format!(
             "note: git does not know your name, so there is no first commit. To make it, run in that folder:\n  git config user.name \"Your Name\"\n  git config user.email you@example.org\n{finish}"
         );
     }
-    match git(&["commit", "--message", "Start the course"]) {
-        Ok(()) => {
+    let signs = git(&["config", "--bool", "commit.gpgsign"]).is_ok_and(|value| value == "true");
+    match git(&["commit", "--message", "Start the course"]).map_err(Option::unwrap_or_default) {
+        Ok(_) => {
             "It is a git repository with one commit. Commit each time a hole's tests pass.\n".into()
         }
-        Err(why) => format!("note: git made no first commit: {}\n", why.unwrap_or_default()),
+        Err(why) if signs => format!(
+            "note: git made no first commit: {why}\nYour settings ask for signed commits, so git may lack a key. To commit without a signature, run in that folder:\n  git config commit.gpgsign false\n{finish}"
+        ),
+        Err(why) => failed(&why),
     }
+}
+
+/// Runs git in `root`, and returns its output.
+///
+/// # Errors
+/// The last line of git's errors, or `None` if git is not installed.
+fn git(root: &Path, arguments: &[&str]) -> Result<String, Option<String>> {
+    let mut git = Command::new("git");
+    // Otherwise git may invent an identity from the machine's name.
+    git.args(["-c", "user.useConfigOnly=true"]).args(arguments).current_dir(root);
+    git.env_remove("GIT_DIR").env_remove("GIT_WORK_TREE").env_remove("GIT_INDEX_FILE");
+    let output = git.stdin(Stdio::null()).output().map_err(|_| None)?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned());
+    }
+    let said = String::from_utf8_lossy(&output.stderr).trim().lines().last().map(str::to_owned);
+    Err(said.or(Some(output.status.to_string())))
 }

@@ -1,9 +1,10 @@
 //! Tests `cargo grade start` on the toy. `.ci/run starter.start` tries its reuse of builds.
 
 use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
 
-use crate::support::{Course, Ran, ran};
+use crate::support::{Course, Ran, ran, scratch};
 
 /// Runs `start` with these settings of git, and no others.
 fn start(clone: &Course, settings: &str, change: impl Fn(&mut Command)) -> (Ran, Course) {
@@ -54,4 +55,95 @@ fn a_course_starts_without_git() {
     let (started, mine) = start(&clone, "", without_git);
     started.ends(0).says("git is not installed").says("Next: cd");
     mine.grade(&["list"]).ends(0);
+}
+
+#[test]
+fn the_commands_after_a_failed_signature_make_the_first_commit() {
+    if Command::new("git").arg("--version").output().is_err() {
+        return crate::skip::skip("there is no git");
+    }
+    let clone = Course::toy("start-signing");
+    let settings = "[user]\nname = A\nemail = a@example.org\n\
+                    [commit]\ngpgsign = yes\n[gpg]\nprogram = no-such-program\n";
+    let (started, mine) = start(&clone, settings, |_| {});
+    started.ends(0).says("git may lack a key").says("Next: cd");
+
+    let printed = started.out.lines().filter_map(|line| line.strip_prefix("  git "));
+    for line in printed.chain(["rev-parse HEAD"]) {
+        let mut git = Command::new("git");
+        git.args(line.split(' ')).current_dir(&mine.root);
+        git.env("GIT_CONFIG_GLOBAL", clone.root.join("gitconfig")).env("GIT_CONFIG_NOSYSTEM", "1");
+        ran(&git.output().unwrap()).ends(0);
+    }
+}
+
+#[test]
+fn any_other_failed_commit_also_has_a_next_step() {
+    if Command::new("git").arg("--version").output().is_err() {
+        return crate::skip::skip("there is no git");
+    }
+    let clone = Course::toy("start-failed-commit");
+    let settings = "[user]\nname = A\nemail = a@example.org\n[commit]\ncleanup = nonsense\n";
+    let (started, _) = start(&clone, settings, |_| {});
+    started.ends(0).says("nonsense").says("git commit -m Start").omits("sign");
+}
+
+const LIBRARY: &str = "debug/deps/libgrader-0123456789abcdef.rlib";
+
+/// A clone with one build of the grader. Cargo builds each workspace into `../builds`, so the
+/// starter's build folder outlives the starter.
+struct BuiltClone {
+    clone: Course,
+    starter: PathBuf,
+    /// The starter's build folder.
+    builds: PathBuf,
+}
+
+impl BuiltClone {
+    fn new(name: &str) -> Self {
+        let top = scratch().join(name);
+        let _ = fs::remove_dir_all(&top);
+        fs::create_dir_all(top.join("mine")).unwrap();
+        let clone = Course::toy(&format!("{name}/clone"));
+        clone.write("../builds/debug/.fingerprint/grader-0123456789abcdef/lib", "fingerprint");
+        clone.write(&format!("../builds/{LIBRARY}"), "library");
+        BuiltClone { clone, starter: top.join("mine/starter"), builds: top.join("mine/builds") }
+    }
+
+    fn start(&self) {
+        let mut command = self.clone.command(&["start", self.starter.to_str().unwrap()]);
+        command.env("CARGO_TARGET_DIR", "../builds").env("CARGO_BUILD_BUILD_DIR", "../builds");
+        ran(&command.output().unwrap()).ends(0);
+        assert_eq!(self.clone.read(&format!("../builds/{LIBRARY}")), "library");
+    }
+}
+
+#[test]
+fn a_second_start_keeps_the_libraries_that_the_first_one_has_shared() {
+    let built = BuiltClone::new("start-twice");
+    for _ in 0..2 {
+        built.start();
+        assert_eq!(fs::read_to_string(built.builds.join(LIBRARY)).unwrap(), "library");
+        fs::remove_dir_all(&built.starter).unwrap();
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn start_keeps_the_libraries_in_a_linked_build_folder() {
+    let built = BuiltClone::new("start-linked");
+    std::os::unix::fs::symlink("../builds", &built.builds).unwrap();
+    built.start();
+}
+
+#[test]
+fn start_leaves_the_build_folder_of_other_projects_alone() {
+    let built = BuiltClone::new("start-shared");
+    // No library can be copied into this file.
+    let foreign = built.builds.join("debug/deps");
+    fs::create_dir_all(built.builds.join("debug")).unwrap();
+    fs::write(&foreign, "another project's").unwrap();
+    built.start();
+    assert_eq!(fs::read_to_string(foreign).unwrap(), "another project's");
+    assert_eq!(fs::read_dir(built.builds.join("debug")).unwrap().count(), 1);
 }
