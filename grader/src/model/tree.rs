@@ -120,8 +120,16 @@ pub fn leave_out_authors_parts(files: &mut Files) -> Result<()> {
 /// Checks that a folder is empty or does not exist yet.
 ///
 /// # Errors
-/// The folder contains files or cannot be read.
+/// The folder contains files or cannot be read, or its path has `..` after a missing folder.
 pub fn refuse_occupied(folder: &Path) -> Result<()> {
+    // `missing/../work` does not exist now. It becomes `work` as soon as `missing` is made.
+    if let Some(back) = folder.ancestors().find(|path| path.ends_with("..") && !path.exists()) {
+        bail!(
+            "{} cannot be used, because {} does not exist\nName the folder without `..`.",
+            folder.display(),
+            back.parent().unwrap_or(back).display()
+        );
+    }
     match fs::read_dir(folder) {
         Ok(mut entries) => {
             if entries.next().is_some() {
@@ -252,15 +260,14 @@ fn symlink(_: impl AsRef<Path>, _: impl AsRef<Path>) -> std::io::Result<()> {
 }
 
 fn remove_links(folder: &Path, path: &str) -> Result<()> {
-    let mut here = folder.to_owned();
-    for name in path.split('/') {
-        here.push(name);
-        if here.is_symlink() {
-            return fs::remove_file(&here)
-                .with_context(|| format!("cannot remove {}", here.display()));
-        }
-    }
-    Ok(())
+    let Some(link) = first_link(folder, path).map(|link| folder.join(link)) else { return Ok(()) };
+    fs::remove_file(&link).with_context(|| format!("cannot remove {}", link.display()))
+}
+
+/// Returns the shortest beginning of `path` that is a link below `root`. It may be the whole path.
+pub(crate) fn first_link<'a>(root: &Path, path: &'a str) -> Option<&'a str> {
+    let folders = path.match_indices('/').map(|(end, _)| &path[..end]);
+    folders.chain([path]).find(|part| root.join(part).is_symlink())
 }
 
 /// Returns the text of a file in a tree.

@@ -120,3 +120,19 @@ fn a_starter_records_its_original_files() {
         base["sources"].as_object().unwrap().len() + base["others"].as_object().unwrap().len();
     assert_eq!(known + 1, files.len(), "base.json does not know every file but itself");
 }
+
+#[test]
+fn a_path_through_a_missing_folder_does_not_reach_existing_files() {
+    let course = Course::toy("roundabout");
+    let _ = std::fs::remove_dir_all(course.root.join("typo"));
+    course.write("mine/kv/src/lib.rs", "// my work\n");
+    let reference = course.read(LIB);
+    for command in ["handout", "start"] {
+        for folder in ["typo/../mine", "typo/.."] {
+            course.grade(&[command, folder]).ends(2).complains("typo");
+            assert_eq!(course.read("mine/kv/src/lib.rs"), "// my work\n");
+            assert_eq!(course.read(LIB), reference);
+        }
+    }
+    course.grade(&["handout", "kv/../new/starter"]).ends(0);
+}
