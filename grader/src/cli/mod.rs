@@ -188,7 +188,10 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
         checkpoints: Vec::new(),
     };
     if let Some(version) = upgrade::finish(&app.workspace)? {
-        say(&format!("The interrupted upgrade to course {version} is now complete.\n"));
+        say(&format!(
+            "The interrupted upgrade to course {version} is now complete. The files that it has replaced are in {}, with any edits that you made meanwhile.\n",
+            upgrade::replaced(&app.workspace).display()
+        ));
     }
     say(&upgrade::settle(&app.workspace)?);
     upgrade::carried::record(&app.workspace)?;

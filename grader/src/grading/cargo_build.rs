@@ -260,8 +260,7 @@ fn run_current(
 /// Returns a hard link to a program in a shared target folder. Another workspace's build may replace
 /// the program while our tests run, but the link keeps ours.
 fn own_link(workspace: &Workspace, program: &Path) -> Option<PathBuf> {
-    let owner = crc32fast::hash(workspace.root.as_os_str().as_encoded_bytes());
-    let folder = workspace.scratch().join(format!("programs/{owner:08x}"));
+    let folder = workspace.scratch().join("programs").join(workspace.id());
     let (new, link) =
         (folder.join(std::process::id().to_string()), folder.join(program.file_name()?));
     // Another grader may be using the link, so it must never be missing.

@@ -80,6 +80,12 @@ impl Base {
         folders.map(|(folder, _)| folder.to_owned()).collect()
     }
 
+    /// Returns the checksum of a file that was handed out.
+    pub(crate) fn checksum(&self, path: &str) -> Option<u32> {
+        let of_source = self.sources.get(path).map(|text| crc32fast::hash(text.as_bytes()));
+        of_source.or_else(|| self.others.get(path).copied())
+    }
+
     /// The record as JSON.
     pub fn json(&self) -> String {
         serde_json::to_string_pretty(self).unwrap_or_default() + "\n"

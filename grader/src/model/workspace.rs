@@ -241,6 +241,11 @@ impl Workspace {
         })
     }
 
+    /// Returns a name for this workspace's files in a folder that several workspaces share.
+    pub(crate) fn id(&self) -> String {
+        format!("{:08x}", crc32fast::hash(self.root.as_os_str().as_encoded_bytes()))
+    }
+
     /// Returns the folder for all files that the grader writes.
     pub fn scratch(&self) -> PathBuf {
         self.target().join("grade")

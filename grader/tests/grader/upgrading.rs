@@ -1,6 +1,8 @@
 //! Tests upgrades to a newer release: the student's code stays, the course's changes are added, and
 //! conflicts are reported.
 
+mod other_files;
+
 use std::collections::BTreeMap;
 
 use author::handout::{Scope, starter};

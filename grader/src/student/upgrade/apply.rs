@@ -9,6 +9,7 @@ use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
 use super::Plan;
+use crate::model::base::BASE;
 use crate::model::tree;
 use crate::model::workspace::Workspace;
 
@@ -22,17 +23,41 @@ struct Journal {
     remove: BTreeSet<String>,
 }
 
-/// Returns the folder of the journal. It is always inside the workspace. Several workspaces may
-/// share cargo's target folder, and one must not complete the upgrade of another.
+/// The usual folder of the journal, relative to the root.
+const FOLDER: &str = "target/grade/upgrade";
+
+/// Returns the folder of the journal. Several workspaces may share cargo's target folder, and one
+/// must not complete the upgrade of another. So the folder is inside the workspace. If a link leads
+/// out of it, the folder's name says whose it is.
 fn folder(workspace: &Workspace) -> PathBuf {
-    workspace.root.join("target/grade/upgrade")
+    let root = &workspace.root;
+    match tree::first_link(root, FOLDER) {
+        None => root.join(FOLDER),
+        Some(_) => root.join(format!("{FOLDER}-{}", workspace.id())),
+    }
 }
 
-/// Returns the folder with the files that the last upgrade has replaced. The first graders kept it
-/// in cargo's target folder, wherever that is.
-pub(super) fn replaced(workspace: &Workspace) -> PathBuf {
-    let here = folder(workspace).join("old");
-    if here.exists() { here } else { workspace.scratch().join("upgrade/old") }
+/// Returns the folder with the files that the last upgrade has replaced. It may not exist.
+///
+/// An upgrade is carried out by the grader of the older release, which may have used a shared folder.
+pub(crate) fn replaced(workspace: &Workspace) -> PathBuf {
+    let own = folder(workspace).join("old");
+    if own.exists() {
+        return own;
+    }
+    let shared = [workspace.root.join(FOLDER), workspace.scratch().join("upgrade")];
+    let found = shared.into_iter().find(|folder| belongs_to(workspace, folder));
+    found.map_or(own, |folder| folder.join("old"))
+}
+
+/// Returns true if the upgrade in a shared folder has installed this workspace's release. If that
+/// also holds for a workspace around the folder, the upgrade is that one's.
+fn belongs_to(workspace: &Workspace, folder: &Path) -> bool {
+    let Ok(installed) = fs::read(folder.join("new").join(BASE)) else { return false };
+    let has_it = |root: &Path| fs::read(root.join(BASE)).is_ok_and(|base| base == installed);
+    let is_anothers = Workspace::find(folder)
+        .is_ok_and(|around| around.root != workspace.root && has_it(&around.root));
+    has_it(&workspace.root) && !is_anothers
 }
 
 /// Carries out a plan. Returns the folder with copies of the old files.
@@ -53,8 +78,11 @@ pub fn apply(workspace: &Workspace, plan: &Plan) -> Result<PathBuf> {
 pub fn prepare(workspace: &Workspace, plan: &Plan) -> Result<()> {
     let folder = folder(workspace);
     if folder.exists() {
-        fs::remove_dir_all(&folder)
-            .with_context(|| format!("cannot clear {}", folder.display()))?;
+        // The last upgrade may have the only copy of a file that the student had changed.
+        let mut names = (1..=u32::MAX).map(|number| folder.with_extension(number.to_string()));
+        let aside = names.find(|name| !name.exists()).unwrap_or_default();
+        fs::rename(&folder, aside)
+            .with_context(|| format!("cannot rename {}", folder.display()))?;
     }
     tree::write(&folder.join("new"), &workspace.keep_line_ends(plan.write.clone()))?;
     let touched = plan.write.keys().chain(&plan.remove);
@@ -85,15 +113,36 @@ pub fn finish(workspace: &Workspace) -> Result<Option<String>> {
     let Ok(text) = fs::read(folder.join(JOURNAL)) else { return Ok(None) };
     let journal: Journal =
         serde_json::from_slice(&text).context("the journal of an upgrade is damaged")?;
+    keep_edits(workspace, &folder, &journal)?;
     let done = forward(workspace, &folder, &journal);
     if let Err(e) = done {
-        back(workspace, &folder, &journal)
-            .context("the upgrade failed, and its changes could not be undone; the old files are in target/grade/upgrade/old")?;
+        back(workspace, &folder, &journal).with_context(|| {
+            format!(
+                "the upgrade failed, and its changes could not be undone; the old files are in {}",
+                folder.join("old").display()
+            )
+        })?;
         fs::remove_file(folder.join(JOURNAL)).context("cannot remove the journal")?;
         return Err(e.context("the upgrade failed, and the workspace is unchanged"));
     }
     fs::remove_file(folder.join(JOURNAL)).context("cannot remove the journal")?;
     Ok(Some(journal.to))
+}
+
+/// Updates the copies of the files that the student has edited since an interruption.
+fn keep_edits(workspace: &Workspace, folder: &Path, journal: &Journal) -> Result<()> {
+    let mut edited = tree::Files::new();
+    for path in journal.write.iter().chain(&journal.remove) {
+        let Ok(now) = fs::read(workspace.root.join(path)) else { continue };
+        let is_edited = match fs::read(folder.join("new").join(path)) {
+            Ok(new) => new != now,
+            Err(_) => journal.remove.contains(path),
+        };
+        if is_edited {
+            edited.insert(path.clone(), now);
+        }
+    }
+    tree::write(&folder.join("old"), &edited)
 }
 
 fn forward(workspace: &Workspace, folder: &Path, journal: &Journal) -> Result<()> {

@@ -16,7 +16,8 @@
 //!   journal is written. Only then do files change, each by a single rename. An error undoes all
 //!   changes. After an interruption, such as a power failure, the next command finds the journal
 //!   and completes the upgrade.
-//! - *Files that are not part of the course stay unchanged.*
+//! - *Files that are not part of the course stay unchanged.* So do links, and all files behind them.
+//!   If the newer release changes such a file, that is a conflict.
 
 mod apply;
 pub mod carried;
@@ -24,6 +25,7 @@ mod checkpoint;
 mod plan;
 mod settle;
 
+pub(crate) use apply::replaced;
 pub use apply::{apply, finish, prepare};
 pub(crate) use plan::{Choices, plan_with};
 pub use plan::{Conflict, Plan, plan};

@@ -1,8 +1,8 @@
 //! Decides what an upgrade does to each file. Writes nothing.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::path::Path;
+use std::{fmt, fs};
 
 use anyhow::{Context, Result, bail, ensure};
 
@@ -98,7 +98,7 @@ pub(crate) fn plan_with(
         );
     }
     let mut theirs = tree::read_course(&newer.root)?;
-    let mine = tree::read_course(&workspace.root)?;
+    let mine = read_mine(workspace, &theirs)?;
     // A starter with a student's changes is not a release. `start` has only formatted its sources.
     for (path, text) in &new.sources {
         let file = theirs.insert(path.clone(), text.clone().into());
@@ -117,10 +117,13 @@ pub(crate) fn plan_with(
     }
     let paths: BTreeSet<&String> =
         old.sources.keys().chain(old.others.keys()).chain(theirs.keys()).collect();
+    taken.retain(|path, _| tree::first_link(&workspace.root, path).is_none());
     for path in paths.into_iter().filter(|path| !taken.contains_key(*path)) {
         let (mine, theirs) =
             (mine.get(path).map(Vec::as_slice), theirs.get(path).map(Vec::as_slice));
-        if old.sources.contains_key(path) || new.sources.contains_key(path) {
+        if let Some(link) = tree::first_link(&workspace.root, path) {
+            plan.linked(link, old.checksum(path), theirs);
+        } else if old.sources.contains_key(path) || new.sources.contains_key(path) {
             let original = ancestor(path, &old, &new, mine.is_some());
             plan.source(path, original.as_ref().map(String::as_bytes), mine, theirs);
         } else {
@@ -139,6 +142,19 @@ pub(crate) fn plan_with(
         );
     }
     Ok((plan, notes))
+}
+
+/// Reads the student's files. One of `theirs` may also exist in a folder that is new to the course.
+fn read_mine(workspace: &Workspace, theirs: &Files) -> Result<Files> {
+    let mut mine = tree::read_course(&workspace.root)?;
+    for path in theirs.keys() {
+        let file = workspace.root.join(path);
+        if !mine.contains_key(path) && file.is_file() {
+            let content = fs::read(file).with_context(|| format!("cannot read {path}"))?;
+            mine.insert(path.clone(), given::plain(&content));
+        }
+    }
+    Ok(mine)
 }
 
 /// Returns the version of a source that both the student's and the newer one derive from.
@@ -238,6 +254,19 @@ impl Plan {
             }
             None if mine.is_some() => self.kept.push(path.to_owned()),
             _ => {}
+        }
+    }
+
+    /// Plans a file that is reached through `link`. It may be outside the workspace, so it stays.
+    fn linked(&mut self, link: &str, old: Option<u32>, theirs: Option<&[u8]>) {
+        let is_changed = theirs.is_some_and(|theirs| old != Some(crc32fast::hash(theirs)));
+        if is_changed && self.conflicts.iter().all(|conflict| conflict.file != link) {
+            self.conflicts.push(Conflict {
+                file: link.to_owned(),
+                lines: Vec::new(),
+                what: "this is a link, and the newer release changes files there; replace the link with a copy".into(),
+                marked: None,
+            });
         }
     }
 

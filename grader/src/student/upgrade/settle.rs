@@ -16,7 +16,7 @@ use crate::model::releases::{self, Moves};
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 
-/// The file that says that this step is done. The next upgrade removes it.
+/// The file that says that this step is done. Each upgrade has its own.
 const DONE: &str = "settled";
 
 /// Completes the last upgrade, if that is still necessary. Returns the message for the student.
@@ -29,7 +29,10 @@ pub(crate) fn settle(workspace: &Workspace) -> Result<String> {
     let record = fs::read_to_string(replaced.join(BASE)).unwrap_or_default();
     let Ok(old) = serde_json::from_str::<Base>(&record) else { return Ok(String::new()) };
     let Ok(new) = Base::read(workspace) else { return Ok(String::new()) };
-    let starter: Files = new.sources.into_iter().map(|(path, text)| (path, text.into())).collect();
+    let mut starter: Files =
+        new.sources.into_iter().map(|(path, text)| (path, text.into())).collect();
+    // No changes may follow a moved file through a link.
+    starter.retain(|path, _| tree::first_link(&workspace.root, path).is_none());
     let before = tree::read_course(&workspace.root)?;
     let mut files = before.clone();
 
@@ -37,11 +40,12 @@ pub(crate) fn settle(workspace: &Workspace) -> Result<String> {
     let moved = Moves::read(workspace)?.follow(&mut files, &old, &starter);
     for file in &moved {
         let (from, to) = (&file.from, &file.to);
+        let aside = name_for_copy(workspace, from);
         let changes = match file.is_merged {
             true => "It has your changes, except for functions that are given now",
             false => "Your changes conflict with the course's, so make them again there",
         };
-        message += &format!("{from} is now {to}. {changes}. Your version is in {from}.old.\n");
+        message += &format!("{from} is now {to}. {changes}. Your version is in {aside}.\n");
     }
 
     let course = workspace.course()?;
@@ -73,13 +77,20 @@ pub(crate) fn settle(workspace: &Workspace) -> Result<String> {
     files.extend(editor.filter(|(path, _)| !workspace.root.join(path).exists()));
     tree::write(&workspace.root, &workspace.keep_line_ends(files))?;
     for file in &moved {
-        let (from, aside) = (&file.from, format!("{}.old", file.from));
+        let (from, aside) = (&file.from, name_for_copy(workspace, &file.from));
         tree::write(&replaced, &[(from.clone(), before[from].clone())].into())?;
         fs::rename(workspace.root.join(from), workspace.root.join(aside))
             .with_context(|| format!("cannot rename {from}"))?;
     }
     fs::write(done, "").context("cannot record the end of the upgrade")?;
     Ok(message)
+}
+
+/// Returns `FILE.old`, or `FILE.2.old` and so on if the student has such a file already.
+fn name_for_copy(workspace: &Workspace, file: &str) -> String {
+    let numbered = (2..=u32::MAX).map(|number| format!("{file}.{number}.old"));
+    let mut names = [format!("{file}.old")].into_iter().chain(numbered);
+    names.find(|name| !workspace.root.join(name).exists()).unwrap_or_default()
 }
 
 /// Returns the position of a hole's stage. The hole may be a former one.
