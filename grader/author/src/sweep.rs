@@ -4,11 +4,14 @@
 //! `target/grade/sweep.json` after every batch, and the next call continues from there. If the
 //! sources of a package change, its tests start over. A failing seed is recorded, with the command
 //! that replays it, and the sweep continues with the next seed.
+//!
+//! An edit during the sweep stops it. Another terminal may have built the new code, so it is no
+//! longer known which program the seeds run.
 
 use std::collections::BTreeMap;
 use std::fs;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use grader::grading::cargo_build;
 use grader::grading::grade::{Options, Programs, runner, wanted};
 use grader::grading::report::paint::Paint;
@@ -53,7 +56,7 @@ pub struct Seeds {
 /// Runs the seeds from 1 to `seeds` for the stages in `options`.
 ///
 /// # Errors
-/// A program does not build, or the progress cannot be saved.
+/// A program does not build, its sources change, or the progress cannot be saved.
 pub fn sweep(
     workspace: &Workspace,
     course: &Course,
@@ -62,6 +65,12 @@ pub fn sweep(
     progress: &Progress,
 ) -> Result<Swept> {
     let stages = course.select(&options.stages)?;
+    let fingerprint_now =
+        |package| workspace.sources(package).map(|files| tree::fingerprint(&files));
+    let mut fingerprints = BTreeMap::new();
+    for package in course.packages() {
+        fingerprints.insert(package, fingerprint_now(package)?);
+    }
     let built =
         cargo_build::build(workspace, &wanted(&stages, options.judge), options.colours, progress)?;
     let mut runner = runner(course, options)?;
@@ -78,7 +87,7 @@ pub fn sweep(
         let folder = workspace.root.join(&folders[&stage.package]);
         let programs =
             Programs::of(stage, &folder, &built, options.judge).map_err(anyhow::Error::msg)?;
-        let fingerprint = tree::fingerprint(&workspace.sources(&stage.package)?);
+        let fingerprint = fingerprints[&*stage.package];
         for test in &stage.tests {
             let known = swept.tests.entry(test.name.clone()).or_default();
             if known.fingerprint != fingerprint {
@@ -93,6 +102,11 @@ pub fn sweep(
             let low = jobs.iter().filter_map(|job| job.seeds.first()).min().copied().unwrap_or(1);
             progress.phase(&format!("stage {}, from seed {low}", stage.id), jobs.len());
             let outcomes = runner.run(&jobs, progress);
+            ensure!(
+                fingerprint_now(&stage.package)? == fingerprint,
+                "the sources of stage {} have changed during the sweep, so its last seeds do not count\nRun the sweep again.",
+                stage.id
+            );
             for (job, outcome) in jobs.iter().zip(outcomes) {
                 swept.tests.entry(job.test.clone()).or_default().add(job, outcome);
             }

@@ -25,7 +25,7 @@ use crate::grading::report::{Report, StageReport, Standing, TestReport};
 use crate::grading::run::Runner;
 use crate::grading::stage::StageRun;
 use crate::grading::verdict::Status;
-use crate::grading::{failures, lint};
+use crate::grading::{failures, lint, results};
 use crate::model::course::{Course, Stage, Test};
 use crate::model::holes::{Holes, State};
 use crate::model::workspace::Workspace;
@@ -52,18 +52,21 @@ pub fn grade(
     repeat: Repeat,
     progress: &Progress,
 ) -> Result<Focused> {
+    let sources = results::checksum(workspace, course)?;
     let early = |report, programs: &Programs| {
         // The same error ends the run when the stage is complete.
-        if let Ok(text) = early_explanation(workspace, course, report, programs, options) {
+        if let Ok(text) = early_explanation(workspace, course, report, programs, options, sources) {
             progress.interject(&text);
         }
     };
     let early = (!progress.is_silent()).then_some(&early as _);
     let earlier = Earlier::load(workspace);
     let Run { graded, programs, unchanged } =
-        grade::with_programs(workspace, course, options, progress, repeat, early)?;
+        grade::with_programs(workspace, course, options, progress, repeat, early, sources)?;
     let other = match graded.report.first_open().and_then(|open| programs.get(&open.id)) {
-        Some(open) => other_stage(workspace, course, &graded.report, open, options, progress)?,
+        Some(open) => {
+            other_stage(workspace, course, &graded.report, open, options, progress, sources)?
+        }
         None => None,
     };
     let (report, runner) = (&graded.report, grade::runner(course, options)?);
@@ -84,9 +87,11 @@ fn early_explanation(
     report: Report,
     programs: &Programs,
     options: &Options,
+    sources: u32,
 ) -> Result<String> {
-    grade::record(workspace, course, &report)?;
-    let other = other_stage(workspace, course, &report, programs, options, &Progress::silent())?;
+    grade::record(workspace, course, &report, sources)?;
+    let other =
+        other_stage(workspace, course, &report, programs, options, &Progress::silent(), sources)?;
     let report = other.unwrap_or(report);
     let stage = report.first_open().context("no stage has failed")?;
     let test = stage.first_failure().context("no test has failed")?;
@@ -113,6 +118,7 @@ fn other_stage(
     programs: &Programs,
     options: &Options,
     progress: &Progress,
+    sources: u32,
 ) -> Result<Option<Report>> {
     // A student who names a test wants to read about that test.
     let open = report.first_open().filter(|s| s.standing() == Standing::Failed && !report.partial);
@@ -144,7 +150,7 @@ fn other_stage(
         let found = ran.cloned().unwrap_or_else(|| probe(stage));
         let directed = fails_a_directed_test(&found);
         let other = Report { stages: vec![found], partial: true, ..report.clone() };
-        grade::record(workspace, course, &other)?;
+        grade::record(workspace, course, &other, sources)?;
         if directed {
             return Ok((!is_open).then_some(other));
         }

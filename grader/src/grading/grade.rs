@@ -27,7 +27,7 @@ use crate::grading::passes::{Passes, Repeat};
 use crate::grading::process;
 use crate::grading::report::progress::Progress;
 use crate::grading::report::{Report, StageReport, TestReport};
-use crate::grading::results::Results;
+use crate::grading::results::{self, Results};
 use crate::grading::run::{Job, Runner};
 use crate::grading::stage::StageRun;
 use crate::grading::verdict::Status;
@@ -132,7 +132,9 @@ pub fn grade(
     options: &Options,
     progress: &Progress,
 ) -> Result<Graded> {
-    with_programs(workspace, course, options, progress, Repeat::All, None).map(|run| run.graded)
+    let sources = results::checksum(workspace, course)?;
+    let run = with_programs(workspace, course, options, progress, Repeat::All, None, sources)?;
+    Ok(run.graded)
 }
 
 /// Grades like `cargo grade`, and returns the test that it explains.
@@ -160,7 +162,8 @@ pub(crate) struct Run {
     pub unchanged: BTreeSet<String>,
 }
 
-/// Like [`grade`], but can leave out unchanged stages, and report a failure early.
+/// Like [`grade`], but can leave out unchanged stages, and report a failure early. `sources` is
+/// the current [`results::checksum`].
 pub(crate) fn with_programs(
     workspace: &Workspace,
     course: &Course,
@@ -168,6 +171,7 @@ pub(crate) fn with_programs(
     progress: &Progress,
     repeat: Repeat,
     early: Option<EarlyReport<'_>>,
+    sources: u32,
 ) -> Result<Run> {
     let selected = select_tests(&course.select(&options.stages)?, options)?;
     let stages: Vec<&Stage> = selected.iter().map(|(stage, _)| *stage).collect();
@@ -231,7 +235,10 @@ pub(crate) fn with_programs(
         StageRun { programs: &programs, runner: &runner, seed, progress, early, scratch }
             .run(&mut found, tests);
         milestones::mark_unwritten(workspace, (course, stage), holes, &mut found);
-        if let Some(stamp) = stamp.filter(|_| !progress.is_cancelled()) {
+        if let Some(stamp) = stamp
+            && !progress.is_cancelled()
+            && passes.is_current(&programs.test, &runner)
+        {
             passes.note(&found, stamp);
         }
         used.insert(stage.id.clone(), programs);
@@ -243,7 +250,7 @@ pub(crate) fn with_programs(
     let asked = stages.iter().find(|stage| Some(stage.id.as_str()) == open && !told(stage));
     let speaker = asked.and_then(|stage| used.get(&stage.id)).map(Programs::speaker);
     let docs = speaker.and_then(|program| long_forms(program).ok()).unwrap_or_default();
-    record(workspace, course, &report)?;
+    record(workspace, course, &report, sources)?;
     Ok(Run {
         graded: Graded { report, docs, warnings: builds.warnings },
         programs: used,
@@ -251,11 +258,16 @@ pub(crate) fn with_programs(
     })
 }
 
-/// Saves a report for `list` and `hint`.
-pub(crate) fn record(workspace: &Workspace, course: &Course, report: &Report) -> Result<()> {
+/// Saves a report for `list` and `hint`. `sources` is the checksum from before the build.
+pub(crate) fn record(
+    workspace: &Workspace,
+    course: &Course,
+    report: &Report,
+    sources: u32,
+) -> Result<()> {
     // Do not save results from a scratch copy, because they are not the student's own.
     if workspace.shared_target.is_none() {
-        Results::add(workspace, course, report)?;
+        Results::add_for(workspace, course, report, sources)?;
     }
     failures::record(workspace, course, report);
     Ok(())

@@ -7,10 +7,14 @@
 //! The stages of a crate share one program, so an edit in 3B repeats 3A. A stage gets a stamp only if
 //! each of its tests has really passed; points that an upgrade has carried do not count. If the file
 //! is lost, the stages run again.
+//!
+//! Each test starts the program by its path, and a build in another terminal may replace that file
+//! at any time. So a result is saved only if the programs are still those of the stamp.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 use std::{env, fs};
 
 use crate::grading::report::StageReport;
@@ -23,8 +27,25 @@ use crate::model::workspace::Workspace;
 pub(crate) struct Passes {
     file: PathBuf,
     stamps: BTreeMap<String, u64>,
-    /// The length and the checksum of each program that this run has read.
-    programs: BTreeMap<PathBuf, Option<(usize, u32)>>,
+    /// Each program as this run has first read it.
+    programs: BTreeMap<PathBuf, Option<Program>>,
+}
+
+/// The file of a program at one moment.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Program {
+    length: usize,
+    checksum: u32,
+    /// Reveals a program that was replaced, and then built again with the same bytes.
+    modified: SystemTime,
+}
+
+impl Program {
+    fn read(path: &Path) -> Option<Self> {
+        let modified = fs::metadata(path).ok()?.modified().ok()?;
+        let code = fs::read(path).ok()?;
+        Some(Program { length: code.len(), checksum: crc32fast::hash(&code), modified })
+    }
 }
 
 impl Passes {
@@ -37,9 +58,10 @@ impl Passes {
     /// Returns the stamp of a stage, unless a program cannot be read.
     pub(crate) fn stamp(&mut self, stage: &Stage, program: &Path, runner: &Runner) -> Option<u64> {
         let mut hasher = DefaultHasher::new();
-        for program in [program, &runner.helper] {
-            let read = || fs::read(program).ok().map(|code| (code.len(), crc32fast::hash(&code)));
-            (*self.programs.entry(program.to_owned()).or_insert_with(read))?.hash(&mut hasher);
+        for path in [program, &runner.helper] {
+            let program =
+                (*self.programs.entry(path.to_owned()).or_insert_with(|| Program::read(path)))?;
+            (program.length, program.checksum).hash(&mut hasher);
         }
         stage.tests.iter().for_each(|test| (&test.name, test.seeds).hash(&mut hasher));
         (runner.limits.memory_mib, runner.limits.backstop_seconds).hash(&mut hasher);
@@ -51,6 +73,12 @@ impl Passes {
 
     pub(crate) fn has(&self, stage: &Stage, stamp: u64) -> bool {
         self.stamps.get(&stage.id) == Some(&stamp)
+    }
+
+    /// Returns true if the programs of a stamp have not been replaced since it was taken.
+    pub(crate) fn is_current(&self, program: &Path, runner: &Runner) -> bool {
+        let is_same = |path: &Path| self.programs.get(path) == Some(&Program::read(path));
+        is_same(program) && is_same(&runner.helper)
     }
 
     /// Saves the result of all tests of a stage. The student may stop the run in a later one.

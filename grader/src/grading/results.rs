@@ -50,8 +50,9 @@ pub struct Results {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 struct Found {
     green: bool,
-    /// The checksum of the sources that the test ran with.
-    sources: u32,
+    /// The checksum of the sources that the test ran with. `None` after an edit during the run,
+    /// because the compiler may have read either version.
+    sources: Option<u32>,
 }
 
 /// The progress of a hole.
@@ -93,6 +94,16 @@ impl Results {
     /// The sources cannot be read. If the results cannot be saved, that is not an error: the next
     /// run tries again.
     pub fn add(workspace: &Workspace, course: &Course, report: &Report) -> Result<()> {
+        Self::add_for(workspace, course, report, checksum(workspace, course)?)
+    }
+
+    /// Works like [`Results::add`], for a run that began when the sources had the checksum `before`.
+    pub(crate) fn add_for(
+        workspace: &Workspace,
+        course: &Course,
+        report: &Report,
+        before: u32,
+    ) -> Result<()> {
         // A run with a chosen seed differs from the graded one.
         if report.seed.is_some() {
             return Ok(());
@@ -107,16 +118,17 @@ impl Results {
                 results.announced.entry(id.clone()).or_insert(results.now);
             }
         }
+        let sources = (before == results.now).then_some(before);
         for found in &report.stages {
             let Some(stage) = course.stages.iter().find(|s| s.id == found.id) else { continue };
             if found.build_error.is_some() {
-                results.broken.insert(stage.package.clone(), results.now);
+                results.broken.insert(stage.package.clone(), before);
                 continue;
             }
             for test in found.tests.iter().filter(|t| t.outcome.status != Status::NotRun) {
                 results.broken.remove(&stage.package);
                 let green = test.outcome.status == Status::Pass;
-                results.tests.insert(test.name.clone(), Found { green, sources: results.now });
+                results.tests.insert(test.name.clone(), Found { green, sources });
             }
         }
         let folder = workspace.scratch();
@@ -181,7 +193,7 @@ impl Results {
         Progress::Rules {
             green: known.iter().filter(|result| result.green).count(),
             of: tests.len(),
-            old: known.iter().any(|result| result.sources != self.now),
+            old: known.iter().any(|result| result.sources != Some(self.now)),
         }
     }
 }

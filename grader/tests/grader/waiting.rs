@@ -97,3 +97,58 @@ fn carried_points_are_not_a_pass() {
         at_home(&course, &[]).says("6.0/6").says("needs another look").omits("unchanged");
     }
 }
+
+/// The first test puts a build of correct code in the place of the running program, as a second
+/// terminal would. With `is_undone`, the last test of stage 1 brings the first program back.
+#[cfg(unix)]
+fn replace_the_program_during_a_run(name: &str, is_undone: bool) {
+    let course = Course::toy(name);
+    let swap = r#"let program = std::env::current_exe().unwrap();
+        if std::fs::exists("repaired").unwrap() {
+            std::fs::copy(&program, "first").unwrap();
+            std::fs::rename("repaired", &program).unwrap();
+        } else if value == "3" && std::fs::remove_file("undo").is_ok() {
+            std::fs::rename("first", &program).unwrap();
+        }"#;
+    course.inject(LIB, "Store::put", swap);
+    let printed = course.grade(&["replay", "a_put_is", "--debugger"]).out;
+    let mut words = printed.split_whitespace().map(|word| word.trim_matches(['\'', '"', ',']));
+    let program = course.root.join(words.find(|word| word.contains("/main-")).unwrap());
+    // The debugger's program has other options than the graded one, and the same tests.
+    fs::copy(program, course.root.join("repaired")).unwrap();
+    if is_undone {
+        course.write("undo", "");
+    }
+    course.inject(LIB, "Store::get", "if key == key { return None; }");
+    course.inject(LIB, "Store::scan", "if self.len() > 0 { return Vec::new(); }");
+    at_home(&course, &["--jobs", "1"]).says("1 A map 3/3");
+
+    // Saving the wrong code again makes cargo build the first program again.
+    course.append(LIB, "");
+    at_home(&course, &["--no-fail-fast"]).omits("unchanged").says("2/3").says("0/1").ends(1);
+}
+
+#[cfg(unix)]
+#[test]
+fn no_pass_is_saved_if_another_program_has_run_the_tests() {
+    replace_the_program_during_a_run("replaced-program", false);
+}
+
+#[cfg(unix)]
+#[test]
+fn no_pass_is_saved_if_the_first_program_is_back_at_the_end() {
+    replace_the_program_during_a_run("returned-program", true);
+}
+
+#[test]
+fn the_list_does_not_credit_a_pass_to_an_edit_during_the_run() {
+    let course = Course::toy_starter("edit-during-run");
+    write_stage_1(&course);
+    course.inject(LIB, "Store::put", "std::fs::write(\"kv/src/new.rs\", \"\").unwrap();");
+    let old = "1.get  written, 2 of 2 rules green before your last change";
+    course.grade(&["1"]).ends(0);
+    course.grade(&["list"]).says(old);
+    // The edit may also have come before the compiler read the file.
+    fs::remove_file(course.root.join("kv/src/new.rs")).unwrap();
+    course.grade(&["list"]).says(old);
+}

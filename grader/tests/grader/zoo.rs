@@ -111,6 +111,40 @@ fn a_sweep_goes_on_where_it_stopped_and_names_seeds_that_fail() {
 }
 
 #[test]
+fn a_sweep_saves_no_seeds_after_an_edit() {
+    let course = Course::toy("sweep-edit");
+    course.inject(LIB, "Store::put", "std::fs::write(\"kv/src/new.rs\", \"\").unwrap();");
+    course.grade(&["sweep", "--seeds", "3"]).ends(2).complains("changed during the sweep");
+    assert!(!course.root.join("target/grade/sweep.json").exists());
+    course.grade(&["sweep", "--seeds", "3"]).ends(0).says("4 tests, 12 runs");
+}
+
+#[test]
+fn a_catch_is_not_remembered_for_sources_that_changed_during_the_hunt() {
+    let course = Course::toy("zoo-edit");
+    crate::waiting::split_off_stage_2(&course);
+    let manifest = course.read("kv/Cargo.toml").replace("name = \"kv\"", "name = \"scans\"");
+    course.write("scans/Cargo.toml", &manifest);
+    course.write("scans/src/lib.rs", &course.read(LIB));
+    course
+        .write("scans/tests/main.rs", &course.read("kv/tests/main.rs").replace("kv::", "scans::"));
+    patch(&course, "1-01", "1", GET, NO_GET);
+    let scan = "        self.pairs.keys().cloned().collect::<Vec<String>>()";
+    patch(&course, "2-01", "2", scan, "        Vec::new()");
+    course.replace("grader/zoo/2-01-x.patch", LIB, "scans/src/lib.rs");
+    // The hunt for the first bug edits the package of the second one.
+    let new = course.root.join("scans/src/new.rs");
+    course.inject(
+        LIB,
+        "Store::put",
+        &format!("std::fs::write(r\"{}\", \"\").unwrap();", new.display()),
+    );
+    course.grade(&["zoo"]).ends(0).says("2 of 2 bugs caught");
+    course.grade(&["zoo", "2-01"]).ends(0).omits("known");
+    course.grade(&["zoo", "2-01"]).ends(0).says("known");
+}
+
+#[test]
 fn without_a_demo_it_says_so() {
     Course::toy("no-demo").grade(&["demo"]).ends(2).complains("this course has no demo");
 }

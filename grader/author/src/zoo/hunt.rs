@@ -105,6 +105,11 @@ pub fn hunt(
     progress: &Progress,
 ) -> Result<Vec<Finding>> {
     let mut files = tree::read_course(&workspace.root)?;
+    // The whole hunt uses these files, even if the author edits the workspace meanwhile.
+    let mut fingerprints = BTreeMap::new();
+    for package in course.packages() {
+        fingerprints.insert(package, tree::fingerprint(&workspace.sources(package)?));
+    }
     leave_out_authors_parts(&mut files)?;
     let copy = workspace.copy("zoo", files.clone())?;
     let mut runner = runner(course, options)?;
@@ -118,7 +123,6 @@ pub fn hunt(
         copy,
         runner,
         options,
-        fingerprints: BTreeMap::new(),
         planted: Vec::new(),
         reference: BTreeMap::new(),
         first: FirstFailures::read(workspace)?,
@@ -128,7 +132,7 @@ pub fn hunt(
     let mut findings = Vec::new();
     for (at, bug) in bugs.iter().enumerate() {
         let fingerprint = match course.stages.iter().find(|s| s.id == bug.stage) {
-            Some(stage) => hunter.fingerprint(workspace, stage)? ^ bug_fingerprint(bug, stage),
+            Some(stage) => fingerprints[&*stage.package] ^ bug_fingerprint(bug, stage),
             None => 0,
         };
         // A finding from before the bug named its tests may have any test.
@@ -172,8 +176,6 @@ struct Hunter<'a> {
     folders: BTreeMap<String, String>,
     /// The files of the reference. The manifests of the copy also have a mark in their version.
     files: Files,
-    /// The fingerprint of the sources that each package's tests depend on.
-    fingerprints: BTreeMap<String, u64>,
     copy: Workspace,
     runner: Runner,
     options: &'a Options,
@@ -186,16 +188,6 @@ struct Hunter<'a> {
 }
 
 impl Hunter<'_> {
-    /// Returns a fingerprint that changes when the tests of this stage may have different results.
-    fn fingerprint(&mut self, workspace: &Workspace, stage: &Stage) -> Result<u64> {
-        if let Some(known) = self.fingerprints.get(&stage.package) {
-            return Ok(*known);
-        }
-        let of_package = tree::fingerprint(&workspace.sources(&stage.package)?);
-        self.fingerprints.insert(stage.package.clone(), of_package);
-        Ok(of_package)
-    }
-
     fn one(&mut self, bug: &Bug, what: &str) -> Result<HuntResult> {
         let course = self.course;
         let Some(at) = course.stages.iter().position(|s| s.id == bug.stage) else {
