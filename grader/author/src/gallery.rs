@@ -151,7 +151,8 @@ pub fn make(
 /// Takes a picture of the page in a browser window of 1280 by 1060 pixels.
 fn photograph(program: &Path, page: &Path, picture: &Picture) -> Result<String> {
     let image = page.with_extension("png");
-    let profile = page.with_extension("profile");
+    // The folder is removed afterwards, so it must not be one of the user's.
+    let profile = page.with_extension(format!("{}.profile", std::process::id()));
     let quiet = || Stdio::null();
     let status = Command::new(program)
         .args(["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run"])

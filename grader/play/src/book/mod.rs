@@ -45,6 +45,10 @@ pub fn build(options: &Options) -> Result<bool> {
     let root = Workspace::find(&std::env::current_dir()?)?.root;
     let repository = links::repository(&root, options.repository.as_deref())?;
     let (book, mut missing) = (root.join("docs").join("book"), Vec::new());
+    ensure!(
+        !book.is_symlink(),
+        "docs/book is a link, and mdBook would empty the folder behind it\nRemove the link, build the book, and then copy it there."
+    );
     let (index, live) = (book.join("index.html"), book.join("live.html"));
 
     let built = match Reference::find(options.reference.as_ref().unwrap_or(&root)) {
@@ -67,7 +71,9 @@ pub fn build(options: &Options) -> Result<bool> {
         |texts| texts.map(Some),
     );
 
-    let mdbook = Command::new("mdbook").arg("build").arg(root.join("docs")).output();
+    let mut mdbook = Command::new("mdbook");
+    // Without the option, a variable of the environment could make it empty another folder.
+    let mdbook = mdbook.arg("build").arg(root.join("docs")).arg("--dest-dir").arg(&book).output();
     for (path, text) in paths.iter().zip(&player) {
         text.iter().try_for_each(|text| view::write(path, text))?;
     }

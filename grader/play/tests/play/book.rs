@@ -1,4 +1,5 @@
-//! Opens the built book from its files in Chromium. `.ci/platforms book` builds it.
+//! Opens the built book from its files in Chromium. `.ci/platforms book` builds it. The last tests
+//! check which folder a build empties.
 
 use std::fs;
 use std::io::Write;
@@ -386,4 +387,52 @@ fn the_modules_are_small_and_give_the_traces_of_the_programs() {
         assert!(native["trace"].as_str().unwrap().lines().count() > 3, "{script}");
         assert_eq!(page.0.eval(&format!("ask({question})")), native, "{script}");
     }
+}
+
+/// Runs `book` in a course whose folder `site` has one file. A script stands in for mdBook: it
+/// empties the folder that mdBook would choose. Returns the exit code and the errors.
+#[cfg(unix)]
+fn build_beside_a_site(change: impl Fn(&Path, &mut Command)) -> (Option<i32>, String) {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    const MDBOOK: &str = r#"#!/bin/sh
+        book=${MDBOOK_BUILD__BUILD_DIR:-$2/book}
+        if [ "$3" = --dest-dir ]; then book=$4; fi
+        mkdir -p "$book" && rm -f "$book"/*.html && echo book > "$book/index.html"
+    "#;
+    let course = tempfile::tempdir().unwrap();
+    let course = course.path();
+    for (file, text) in
+        [("grader/course.toml", ""), ("site/mine.html", ""), ("docs/mdbook", MDBOOK)]
+    {
+        fs::create_dir_all(course.join(file).parent().unwrap()).unwrap();
+        fs::write(course.join(file), text).unwrap();
+    }
+    fs::set_permissions(course.join("docs/mdbook"), fs::Permissions::from_mode(0o755)).unwrap();
+    let path = format!("{}/docs:{}", course.display(), std::env::var("PATH").unwrap());
+    let mut book = Command::new(env!("CARGO_BIN_EXE_grade-play"));
+    book.args(["--book", "--no-open"]).current_dir(course).env("PATH", path);
+    change(course, &mut book);
+    let output = book.output().unwrap();
+    assert!(course.join("site/mine.html").exists(), "the site was emptied");
+    (output.status.code(), String::from_utf8(output.stderr).unwrap())
+}
+
+#[cfg(unix)]
+#[test]
+fn the_book_does_not_empty_a_linked_folder() {
+    let (code, errors) = build_beside_a_site(|course, _| {
+        std::os::unix::fs::symlink("../site", course.join("docs/book")).unwrap();
+    });
+    assert!(code == Some(2) && errors.contains("docs/book is a link"), "{errors}");
+}
+
+#[cfg(unix)]
+#[test]
+fn the_book_does_not_empty_the_folder_of_another_book() {
+    let (code, errors) = build_beside_a_site(|course, book| {
+        book.env("MDBOOK_BUILD__BUILD_DIR", course.join("site"));
+    });
+    // The course has no player, so a part is missing.
+    assert_eq!(code, Some(1), "{errors}");
 }
