@@ -97,7 +97,7 @@ impl Results {
         Self::add_for(workspace, course, report, checksum(workspace, course)?)
     }
 
-    /// Works like [`Results::add`], for a run that began when the sources had the checksum `before`.
+    /// Works like [`Results::add`], with the checksum of the sources from `before` the run.
     pub(crate) fn add_for(
         workspace: &Workspace,
         course: &Course,

@@ -39,7 +39,7 @@ fn folder(workspace: &Workspace) -> PathBuf {
 
 /// Returns the folder with the files that the last upgrade has replaced. It may not exist.
 ///
-/// An upgrade is carried out by the grader of the older release, which may have used a shared folder.
+/// The grader of the older release carries out an upgrade, and it may have used a shared folder.
 pub(crate) fn replaced(workspace: &Workspace) -> PathBuf {
     let own = folder(workspace).join("old");
     if own.exists() {

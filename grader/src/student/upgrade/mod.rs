@@ -16,7 +16,7 @@
 //!   journal is written. Only then do files change, each by a single rename. An error undoes all
 //!   changes. After an interruption, such as a power failure, the next command finds the journal
 //!   and completes the upgrade.
-//! - *Files that are not part of the course stay unchanged.* So do links, and all files behind them.
+//! - *Files that are not part of the course stay unchanged.* So do links, and the files there.
 //!   If the newer release changes such a file, that is a conflict.
 
 mod apply;
