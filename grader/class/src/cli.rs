@@ -3,7 +3,7 @@
 //! Exit codes:
 //!
 //! - 0: every submission has a record, and none needs review.
-//! - 1: a person must review at least one submission.
+//! - 1: a person must review at least one submission, or points that fit no student.
 //! - 2: the class could not be graded.
 
 use std::ffi::OsString;
@@ -29,7 +29,7 @@ use crate::sandbox::inner::Inside;
 use crate::sandbox::selftest::SandboxProbe;
 use crate::sandbox::{Kind, NOBODY};
 use crate::tracks::{self, Tracks};
-use crate::{files, seeds, sum};
+use crate::{folders, seeds, sum};
 
 /// Grades many submissions. Each is a folder, or a zip or tar file, named after its student.
 #[derive(Debug, Parser)]
@@ -107,7 +107,8 @@ struct How {
     /// The user id inside the sandbox; this user must own no files
     #[arg(long, value_name = "UID", default_value_t = NOBODY)]
     uid: u32,
-    /// The folder for scratch files (default: in the course's target folder)
+    /// Keep scratch files in a folder of their own below this one (default: in the course's target
+    /// folder)
     #[arg(long, value_name = "DIR")]
     work: Option<PathBuf>,
     /// Another folder that builds may read, such as a vendored registry
@@ -252,6 +253,7 @@ fn grade(class: Class) -> Result<ExitCode> {
     let ignored = book.update(&plan.folder, &class.book)?;
     if let Some(out) = &saved {
         book.continues(&earlier, out, &stages)?;
+        folders::check_report(out, &book)?;
     }
     let decided = book.plan(stages.iter().filter(|s| !s.extra).map(|s| s.points).sum())?;
     say(&decided.summary(&stages, &ignored));
@@ -300,7 +302,8 @@ fn grade(class: Class) -> Result<ExitCode> {
         done.scores.len(),
         out.display()
     ));
-    Ok(if done.same == Some(false) { ExitCode::FAILURE } else { verdict(&scores) })
+    let is_doubtful = done.same == Some(false) || decided.has_strays();
+    Ok(if is_doubtful { ExitCode::FAILURE } else { verdict(&scores) })
 }
 
 /// Combines shards, with their roster and overrides.
@@ -315,6 +318,18 @@ fn merge(out: &Path, shards: &[PathBuf]) -> Result<ExitCode> {
             );
         }
     }
+    folders::check_report(out, &book)?;
+    // A merge may be repeated with more shards, but must not replace the decisions of another report.
+    if Gradebook::is_saved_in(out) {
+        let mut earlier = Gradebook::load(out)?;
+        earlier.entries.clear();
+        if !book.absorb(earlier) {
+            bail!(
+                "{} is a report with another roster or other points by hand; name a new folder for the combined report",
+                out.display()
+            );
+        }
+    }
     let records = run::merge(out, shards)?;
     let decided = book.plan(records.first().map_or(0, |record| record.worth))?;
     decided.check()?;
@@ -325,7 +340,7 @@ fn merge(out: &Path, shards: &[PathBuf]) -> Result<ExitCode> {
         say(&format!("No shard has graded {}. Add the missing shards.\n", given::some(&absent)));
         return Ok(ExitCode::FAILURE);
     }
-    Ok(verdict(&scores))
+    Ok(if decided.has_strays() { ExitCode::FAILURE } else { verdict(&scores) })
 }
 
 /// Writes the sources of each entry. A refused entry gets an empty folder.
@@ -374,12 +389,13 @@ fn unpack(
 fn one(submission: PathBuf, why: bool, how: How) -> Result<ExitCode> {
     let here = here()?;
     let (tracks, mut plan) = how.plan(&here, submission, PathBuf::new())?;
-    (plan.out, plan.single) = (plan.place.join("one"), true);
-    files::remove(&plan.out)?;
+    folders::make_scratch(&plan.place)?;
+    // Several commands may share the scratch folder.
+    let out = tempfile::tempdir_in(&plan.place).context("cannot create a temporary folder")?;
+    (plan.out, plan.single) = (out.path().to_owned(), true);
     let progress = Progress::detect(false);
     let done = run::run_tracks(tracks, &plan, &progress, &say);
     drop(progress);
-    files::remove(&plan.out)?;
     let scores = done?.scores;
     for score in &scores {
         say(&format!("\n{}", table::terminal(score)));
@@ -404,12 +420,16 @@ impl How {
             None => self.hidden_seeds,
         };
         let absolute = |path: PathBuf| here.join(path);
+        let place = match self.work {
+            Some(work) => folders::scratch_in(&absolute(work)),
+            None => workspace.scratch().join("class"),
+        };
         let plan = Plan {
             folder: absolute(folder),
             single: false,
             out,
             stages: self.stages,
-            place: self.work.map_or_else(|| workspace.scratch().join("class"), absolute),
+            place,
             sandbox: if self.no_sandbox { Some(Kind::None) } else { self.sandbox },
             open_network: self.open_network,
             uid: self.uid,

@@ -8,8 +8,8 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, FileTimes};
-use std::os::unix::fs::chown;
-use std::path::Path;
+use std::os::unix::fs::{MetadataExt, chown};
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result};
@@ -17,6 +17,9 @@ use grader::model::tree::{self, Files};
 
 /// A time before any file was compiled, in seconds after 1970.
 const OLD: Duration = Duration::from_secs(1_000_000_000);
+
+/// The folders that every user can write.
+const SHARED: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
 
 /// Makes `folder` contain exactly these files. Files that are identical in `base` get an old time.
 ///
@@ -91,19 +94,25 @@ pub fn remove(folder: &Path) -> Result<()> {
     }
 }
 
+/// Returns the entries of a folder that belong to a user.
+fn owned_by(uid: u32, folder: &str) -> impl Iterator<Item = PathBuf> {
+    let paths = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+    paths.filter(move |path| fs::symlink_metadata(path).is_ok_and(|found| found.uid() == uid))
+}
+
+/// Returns a process or file that [`sweep_user`] would remove.
+pub(crate) fn property_of(uid: u32) -> Option<PathBuf> {
+    ["/proc"].iter().chain(&SHARED).find_map(|folder| owned_by(uid, folder).next())
+}
+
 /// Ends all processes of the sandbox user, and removes its files from the folders that every user
 /// can write. Needed for sandboxes without their own process ids and file systems.
 pub fn sweep_user(uid: u32) {
     use rustix::process::{Pid, Signal, kill_process};
-    use std::os::unix::fs::MetadataExt;
-    let is_theirs = |path: &Path| fs::symlink_metadata(path).is_ok_and(|found| found.uid() == uid);
-    let listed = |folder: &str| {
-        fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
-    };
     // A process may start another one before it ends, so repeat this until none is left.
     for _ in 0..100 {
         let mut found = false;
-        for process in listed("/proc").filter(|path| is_theirs(path)) {
+        for process in owned_by(uid, "/proc") {
             let number = process.file_name().and_then(|name| name.to_str()?.parse().ok());
             if let Some(pid) = number.and_then(Pid::from_raw) {
                 found |= kill_process(pid, Signal::KILL).is_ok();
@@ -113,9 +122,7 @@ pub fn sweep_user(uid: u32) {
             break;
         }
     }
-    for path in ["/tmp", "/var/tmp", "/dev/shm"].iter().flat_map(|folder| listed(folder)) {
-        if is_theirs(&path) {
-            let _ = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
-        }
+    for path in SHARED.iter().flat_map(|folder| owned_by(uid, folder)) {
+        let _ = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
     }
 }

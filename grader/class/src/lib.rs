@@ -14,6 +14,7 @@
 //!   with the same result.
 //! - [`gradebook`] plans who gets which points, from the [`roster`] and the points by hand.
 //!   [`regrade`] lists changed scores.
+//! - [`folders`] keeps a run away from the instructor's own files.
 //! - [`seeds`] derives the hidden seeds, and [`report`] writes the results for people and programs.
 //! - [`exam`] is a command of its own, which needs only a roster.
 //!
@@ -34,6 +35,7 @@ pub mod builder;
 pub mod cli;
 mod exam;
 pub mod files;
+mod folders;
 mod former;
 mod gradebook;
 pub mod inbox;

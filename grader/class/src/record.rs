@@ -198,7 +198,7 @@ pub fn json(value: &impl Serialize) -> String {
     serde_json::to_string_pretty(value).unwrap_or_default() + "\n"
 }
 
-/// Writes a file atomically: it exists completely or not at all.
+/// Writes a file atomically: it exists completely or not at all. It keeps its permissions.
 ///
 /// # Errors
 /// The file cannot be written. The error contains its path.
@@ -207,10 +207,17 @@ pub fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<()> {
     if let Some(parent) = path.parent() {
         std::fs::create_dir_all(parent).with_context(failed)?;
     }
-    let mut name = path.file_name().unwrap_or_default().to_owned();
-    name.push(".new");
+    // No user has a file with this name. The next run reuses it, if this one is interrupted.
+    let mut name = std::ffi::OsString::from(".tinykv-");
+    name.push(path.file_name().unwrap_or_default());
     let new = path.with_file_name(name);
-    std::fs::write(&new, content).with_context(failed)?;
+    let _ = fs::remove_file(&new);
+    let mut file = fs::File::create_new(&new).with_context(failed)?;
+    if let Ok(old) = path.metadata() {
+        // Some file systems have no permissions.
+        let _ = file.set_permissions(old.permissions());
+    }
+    std::io::Write::write_all(&mut file, content.as_ref()).with_context(failed)?;
     std::fs::rename(&new, path).with_context(failed)
 }
 

@@ -13,6 +13,7 @@
 mod checks;
 mod track;
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -25,9 +26,9 @@ use crate::gradebook::{Gradebook, Options};
 use crate::inbox::{self, Entry};
 use crate::record::{self, Conditions, Score};
 pub use crate::record::{load, load_times, score_file};
-use crate::regrade;
 use crate::sandbox::Kind;
 use crate::tracks::{self, Tracks};
+use crate::{folders, regrade};
 use track::{Counts, Running};
 
 /// The options of a run.
@@ -41,7 +42,7 @@ pub struct Plan {
     pub out: PathBuf,
     /// The selected stages, as typed (empty: all).
     pub stages: Vec<String>,
-    /// The folder for scratch files.
+    /// The folder for scratch files. A run may remove anything in it.
     pub place: PathBuf,
     /// The kind of sandbox (default: the best that works).
     pub sandbox: Option<Kind>,
@@ -123,8 +124,7 @@ pub(crate) fn run_entries(
     say: &dyn Fn(&str),
 ) -> Result<Done> {
     let mine = choose(book, plan)?;
-    // Other users may pass through the scratch folder, but not list it.
-    set_mode(&plan.place, 0o711)?;
+    folders::make_scratch(&plan.place)?;
     let _lock = File::create(plan.place.join("lock"))
         .and_then(|file| file.lock().map(|()| file))
         .context("the workshop cannot be locked")?;
@@ -180,9 +180,11 @@ fn update_others(scores: &mut [Score], blanks: &[Score], out: &Path) -> Result<u
 ///
 /// # Errors
 /// A folder is not a report, two folders have different records of one student, or the
-/// conditions differ.
+/// conditions differ. `out` is unchanged then.
 pub fn merge(out: &Path, shards: &[PathBuf]) -> Result<Vec<Score>> {
     let mut conditions: Vec<Conditions> = Vec::new();
+    // The folder and the text of each student's record.
+    let mut records = BTreeMap::<String, (&Path, Vec<u8>)>::new();
     for shard in shards {
         // Records of renamed or removed entries stay on disk. Earlier releases list no entries.
         let book = Gradebook::load(shard)?;
@@ -208,16 +210,31 @@ pub fn merge(out: &Path, shards: &[PathBuf]) -> Result<Vec<Score>> {
                     score.conditions
                 );
             }
-            let (from, to) = (score_file(shard, &score.id), score_file(out, &score.id));
+            let from = score_file(shard, &score.id);
             let text =
                 fs::read(&from).with_context(|| format!("{} cannot be read", from.display()))?;
-            if fs::read(&to).is_ok_and(|there| there != text) {
+            if records.get(&score.id).is_some_and(|(_, known)| *known != text) {
                 bail!("{} is in two shards, with different results", score.id);
             }
-            record::write(&to, text)?;
-            if let Ok(times) = fs::read(from.with_file_name("times.json")) {
-                record::write(&to.with_file_name("times.json"), times)?;
-            }
+            records.insert(score.id, (shard, text));
+        }
+    }
+    for score in load(out, |_| true)? {
+        let there = fs::read(score_file(out, &score.id)).unwrap_or_default();
+        let differs = records.get(&score.id).is_some_and(|(_, text)| *text != there);
+        if differs || conditions.iter().any(|c| !tracks::are_comparable(c, &score.conditions)) {
+            bail!(
+                "{} has a result of {} from another run; name a new folder for the combined report",
+                out.display(),
+                score.id
+            );
+        }
+    }
+    for (id, (shard, text)) in records {
+        let to = score_file(out, &id);
+        record::write(&to, text)?;
+        if let Ok(times) = fs::read(score_file(shard, &id).with_file_name("times.json")) {
+            record::write(&to.with_file_name("times.json"), times)?;
         }
     }
     load(out, |_| true)

@@ -3,13 +3,14 @@
 //! Both are tables with a student, points and a reason. They name students as rosters do. A row
 //! counts only if it fits exactly one student or group.
 
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 use grader::model::suggest::did_you_mean;
 use serde::{Deserialize, Serialize};
 
+use crate::exam;
 use crate::inbox::Entry;
 use crate::roster::columns::{self, GROUP, Identity, POINTS};
 use crate::roster::sheet::{Sheet, fold, number};
@@ -56,9 +57,60 @@ pub(super) struct Manual {
     /// True if the points of an addition are not entered yet.
     #[serde(default)]
     pub is_blank: bool,
-    /// The name of the file with the row.
+    /// The name of the row's [`Table`], or of the file with the overrides.
     #[serde(default)]
     pub table: String,
+}
+
+/// A table for `--add`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(super) struct Table {
+    /// The file's name, with as many of its folders as it takes to tell it from the other tables.
+    pub name: String,
+    /// True if the file is in the folder of an exam.
+    pub is_exam: bool,
+    /// The exam's kinds of questions, if they are known.
+    pub kinds: Option<Vec<String>>,
+}
+
+/// Reads the tables for `--add`. Returns them, and all their rows.
+pub(super) fn read_additions(paths: &[PathBuf]) -> Result<(Vec<Table>, Vec<Manual>)> {
+    // A pipe has no real path.
+    let real: Vec<PathBuf> =
+        paths.iter().map(|path| path.canonicalize().unwrap_or(path.clone())).collect();
+    let (mut tables, mut additions) = (Vec::new(), Vec::new());
+    for (path, real_path) in paths.iter().zip(&real) {
+        let name = shortest_name(real_path, &real);
+        let rows = read(path, Kind::Addition)?;
+        additions.extend(rows.into_iter().map(|row| Manual { table: name.clone(), ..row }));
+        let kinds = [path, real_path].iter().find_map(|path| exam::kinds(path.parent()?));
+        tables.push(Table { name, is_exam: kinds.is_some(), kinds });
+    }
+    Ok((tables, additions))
+}
+
+/// Returns the shortest end of `path` that no other path has.
+fn shortest_name(path: &Path, all: &[PathBuf]) -> String {
+    let mut ends = path.ancestors().skip(1).filter_map(|folder| path.strip_prefix(folder).ok());
+    let unique = ends.find(|end| all.iter().all(|other| other == path || !other.ends_with(end)));
+    unique.unwrap_or(path).to_string_lossy().into_owned()
+}
+
+/// Separates the exams in rows that version 0.1.16 has saved. It called each of their tables
+/// `points.csv`, but a row's reason is the name of its exam's folder. Returns the tables.
+pub(super) fn separate_exams(additions: &mut [Manual]) -> Vec<Table> {
+    let rows: Vec<&mut Manual> = additions.iter_mut().filter(|r| r.table == exam::POINTS).collect();
+    let students: BTreeSet<&String> = rows.iter().map(|row| &row.student).collect();
+    // One exam has one row for each student.
+    if students.len() == rows.len() {
+        return Vec::new();
+    }
+    let mut names = BTreeSet::new();
+    for row in rows {
+        row.table = format!("{}/{}", row.reason, exam::POINTS);
+        names.insert(row.table.clone());
+    }
+    names.into_iter().map(|name| Table { name, is_exam: true, kinds: None }).collect()
 }
 
 pub(super) fn read(path: &Path, kind: Kind) -> Result<Vec<Manual>> {
@@ -158,7 +210,15 @@ impl<'a, 'r> Directory<'a, 'r> {
         let mut teams =
             [self.teams(&owners), vec![with(|e| &e.id), with(|e| &e.upload), tamed]].concat();
         teams.retain(|team| !team.is_empty());
+        if teams.is_empty() {
+            teams.extend(self.renamed(text).map(|entry| vec![entry]));
+        }
         teams
+    }
+
+    /// Returns the entry of the student who had this id in the reports, before a change of name.
+    pub fn renamed(&self, id: &str) -> Option<&'a Entry> {
+        self.by_row.get(&self.roster?.renamed(id)?).copied()
     }
 
     fn teams(&self, owners: &[Owner]) -> Vec<Team<'a>> {
@@ -173,13 +233,18 @@ impl<'a, 'r> Directory<'a, 'r> {
 
     /// Returns the entries that a row of a table is meant for.
     pub fn of(&self, row: &Manual) -> Result<Team<'a>> {
+        let name = [std::slice::from_ref(&row.student), &row.keys].concat().join(", ");
+        self.only(&name, self.candidates(row))
+    }
+
+    /// Returns all students and groups that a row of a table could be meant for.
+    pub fn candidates(&self, row: &Manual) -> Vec<Team<'a>> {
         let mut fitting = vec![match self.roster {
             Some(roster) if row.is_name => self.teams(&roster.named(&row.student)),
             _ => self.fits(&row.student),
         }];
         fitting.extend(row.keys.iter().map(|key| self.fits(key)));
-        let name = [std::slice::from_ref(&row.student), &row.keys].concat().join(", ");
-        self.only(&name, agree(&fitting))
+        agree(&fitting)
     }
 
     /// Returns the only candidate. The error names all of them.

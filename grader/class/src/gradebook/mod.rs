@@ -13,8 +13,10 @@
 //!
 //! Invariant: the written roster gets no number that depends on a guess. A doubt about one student
 //! leaves that student's cell as it is. A doubt about a table or the scale stops the run.
-//! [`deadline`] compares the sources of late days, and [`history`] recognizes the marks of staff.
+//! [`deadline`] compares the sources of late days, [`additions`] checks the tables of points, and
+//! [`history`] recognizes the marks of staff. [`turnover`] follows students into a new export.
 
+mod additions;
 mod deadline;
 mod history;
 mod manual;
@@ -23,6 +25,7 @@ mod plan;
 mod properties;
 mod publish;
 mod show;
+mod turnover;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -33,6 +36,7 @@ use clap::Args;
 use grader::model::course::Stage;
 use serde::{Deserialize, Serialize};
 
+use crate::folders::is_taken;
 use crate::inbox::{self, Entry, Submission};
 use crate::record::{self, Score};
 use crate::regrade;
@@ -42,7 +46,7 @@ use crate::roster::sheet::{Sheet, number};
 use crate::roster::uploads::{self, LARGEST_METADATA, METADATA, Submitters};
 use crate::roster::{Roster, columns};
 use history::History;
-use manual::{Directory, Kind, Manual};
+use manual::{Directory, Kind, Manual, Table};
 
 /// The name of the saved decisions in a report folder.
 const FILE: &str = "gradebook.json";
@@ -105,6 +109,8 @@ struct Rules {
     late_penalty: Option<u8>,
     overrides: Vec<Manual>,
     additions: Vec<Manual>,
+    /// The tables from which the additions come.
+    tables: Vec<Table>,
 }
 
 /// The decisions about a class.
@@ -117,6 +123,8 @@ pub(crate) struct Gradebook {
     table_names: BTreeSet<String>,
     /// The past of each student's cell, by id.
     history: BTreeMap<String, History>,
+    /// The students of overrides who have left the roster, as the table names them.
+    departed: BTreeSet<String>,
     /// The tables that this command names.
     #[serde(skip)]
     pub table_paths: Vec<PathBuf>,
@@ -134,8 +142,7 @@ impl Rules {
             self.overrides = manual::read(path, Kind::Override)?;
         }
         if !options.additions.is_empty() {
-            let tables = options.additions.iter().map(|path| manual::read(path, Kind::Addition));
-            self.additions = tables.collect::<Result<Vec<_>>>()?.concat();
+            (self.tables, self.additions) = manual::read_additions(&options.additions)?;
         }
         options.due.as_deref().map(Due::parse).transpose().context("--due cannot be used")?;
         self.column = options.column.clone().or(self.column.take());
@@ -171,7 +178,28 @@ impl Gradebook {
                 path.display()
             )
         };
-        serde_json::from_slice(&fs::read(&path).with_context(failed)?).with_context(failed)
+        let text = fs::read(&path).with_context(failed)?;
+        let mut book: Gradebook = serde_json::from_slice(&text).with_context(failed)?;
+        if book.rules.tables.is_empty() {
+            book.rules.tables = manual::separate_exams(&mut book.rules.additions);
+        }
+        Ok(book)
+    }
+
+    /// Returns true if a run has saved its decisions in this folder.
+    pub fn is_saved_in(out: &Path) -> bool {
+        // Every other field has a default, so that any JSON object would pass for a gradebook.
+        #[derive(Deserialize)]
+        struct Saved {
+            #[serde(rename = "entries")]
+            _entries: Vec<Entry>,
+        }
+        fs::read(out.join(FILE)).is_ok_and(|text| serde_json::from_slice::<Saved>(&text).is_ok())
+    }
+
+    /// Returns the name of the written roster in the report folder, if there is a roster.
+    pub fn roster_file(&self) -> Option<&'static str> {
+        Some(self.roster().ok()??.file_name())
     }
 
     /// Saves the decisions in a report folder.
@@ -188,6 +216,7 @@ impl Gradebook {
 
     /// Applies the options, and lists the folder of submissions. Returns the ignored entries.
     pub fn update(&mut self, folder: &Path, options: &Options) -> Result<Vec<String>> {
+        let earlier = self.clone();
         self.rules.update(options)?;
         let roster = self.roster().with_context(|| {
             let path = options.roster.as_deref().unwrap_or(Path::new(FILE));
@@ -214,6 +243,7 @@ impl Gradebook {
             }
             None => inbox::entries(&submissions),
         };
+        self.follow_students(&earlier)?;
         Ok(ignored)
     }
 
@@ -271,6 +301,7 @@ impl Gradebook {
     /// Adds the entries of another shard. Returns false if that shard has other decisions.
     pub fn absorb(&mut self, other: Gradebook) -> bool {
         self.table_names.extend(other.table_names);
+        self.departed.extend(other.departed);
         self.history.extend(other.history);
         self.entries.extend(other.entries);
         self.entries.sort_by(|a, b| a.id.cmp(&b.id));
@@ -333,7 +364,7 @@ pub(crate) fn blank_table(
     students: impl Iterator<Item = String>,
     reason: &str,
 ) -> Result<()> {
-    if path.exists() {
+    if is_taken(path) {
         return Ok(());
     }
     let rows = students.map(|student| vec![student, String::new(), reason.into()]).collect();

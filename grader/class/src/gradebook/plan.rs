@@ -5,7 +5,7 @@
 //! and the written roster has the second. Added points are the column's. An override says which
 //! scale it means, as in `7.5 of 10`, unless both are the same.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use anyhow::{Result, bail};
 
@@ -52,7 +52,9 @@ pub(crate) struct Plan<'a> {
     /// The rows, by their ids.
     pub(super) rows: BTreeMap<&'a str, Row<'a>>,
     /// The reasons why the run cannot start.
-    stops: Vec<String>,
+    pub(super) stops: Vec<String>,
+    /// The questions for a person about points by hand that fit no student.
+    pub(super) strays: Vec<String>,
 }
 
 impl Gradebook {
@@ -62,11 +64,11 @@ impl Gradebook {
         let target = roster.as_ref().map(|roster| roster.target(self.rules.column.as_deref()));
         let target = target.and_then(|found| found.map_err(|e| stops.push(e.to_string())).ok());
         let (worth, rows) = (f64::from(worth), BTreeMap::new());
-        let mut plan = Plan { book: self, roster, target, worth, rows, stops };
+        let mut plan = Plan { book: self, roster, target, worth, rows, stops, strays: Vec::new() };
         plan.check_columns();
         plan.add_rows()?;
-        plan.add_points_by_hand();
-        plan.ask_for_absent_points();
+        plan.add_overrides();
+        plan.add_points();
         Ok(plan)
     }
 }
@@ -83,7 +85,13 @@ impl<'a> Plan<'a> {
 
     /// Returns true if a person must decide something, whatever the tests will show.
     pub fn needs_a_person(&self) -> bool {
-        self.rows.values().any(|row| !row.doubts.is_empty() || row.is_missing())
+        self.has_strays()
+            || self.rows.values().any(|row| !row.doubts.is_empty() || row.is_missing())
+    }
+
+    /// Returns true if a person must look at points by hand that fit no student.
+    pub fn has_strays(&self) -> bool {
+        !self.strays.is_empty()
     }
 
     /// Returns the column's points for a full solution, if they are not simply the course's.
@@ -177,25 +185,26 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
-    fn add_points_by_hand(&mut self) {
+    fn add_overrides(&mut self) {
         let book = self.book;
         let directory = Directory::new(&book.entries, self.roster.as_ref());
-        let find = |rows: &'a [Manual], what: &str, stops: &mut Vec<String>| {
-            let mut found = Vec::new();
-            for row in rows {
-                match directory.of(row) {
-                    Ok(team) => {
-                        found.extend(team.into_iter().map(|entry| (entry.id.as_str(), row)))
-                    }
-                    Err(why) => stops.push(format!("{what}: {why}")),
+        let mut overrides = Vec::new();
+        for set in &book.rules.overrides {
+            let Manual { student, table, .. } = set;
+            match directory.of(set) {
+                Ok(team) => overrides.extend(team.iter().map(|entry| (entry.id.as_str(), set))),
+                Err(_)
+                    if book.departed.contains(student) && directory.candidates(set).is_empty() =>
+                {
+                    self.strays.push(format!(
+                        "{table} has an override for {student}, who is no longer in the roster; delete the row if the student has left"
+                    ));
                 }
+                Err(why) => self.stops.push(format!(
+                    "an override cannot be applied, so correct the file for --override: {why}"
+                )),
             }
-            found
-        };
-        let what = "an override cannot be applied, so correct the file for --override";
-        let overrides = find(&book.rules.overrides, what, &mut self.stops);
-        let what = "points cannot be added, so correct the file for --add";
-        let additions = find(&book.rules.additions, what, &mut self.stops);
+        }
         for (id, set) in overrides {
             let (points, doubt) = self.course_points(set);
             let Some(row) = self.rows.get_mut(id) else { continue };
@@ -213,37 +222,6 @@ impl<'a> Plan<'a> {
             }
             if is_second {
                 self.stops.push(format!("{id} has two overrides; keep only one"));
-            }
-        }
-        for (id, addition) in additions {
-            let Some(row) = self.rows.get_mut(id) else { continue };
-            let reason = &addition.reason;
-            if row.added.iter().any(|other| other.reason == *reason) {
-                self.stops
-                    .push(format!("{id} gets points for {reason:?} twice; keep only one row"));
-            }
-            row.added.push(addition);
-        }
-    }
-
-    /// An absent number is not a zero. If `--out-of` leaves room for other work, each table that gives
-    /// points must list every graded student. Other tables are lists of exceptions.
-    fn ask_for_absent_points(&mut self) {
-        let rules = &self.book.rules;
-        let has_room = rules.out_of.is_some_and(|part| self.maximum().is_none_or(|all| part < all));
-        let gives = rules.additions.iter().filter(|row| has_room && row.points > 0.0);
-        let tables: BTreeSet<&String> = gives.map(|row| &row.table).collect();
-        let has_cell = |row: &&mut Row<'_>| row.entry.row.is_some() || self.roster.is_none();
-        for row in self.rows.values_mut().filter(has_cell) {
-            let blank = row.added.extract_if(.., |added| added.is_blank).map(|added| &added.table);
-            let mut open: BTreeSet<&String> = blank.collect();
-            open.extend(tables.iter().filter(|name| row.added.iter().all(|a| a.table != ***name)));
-            for table in
-                open.into_iter().filter(|_| !row.is_missing() && !row.is_kept()).collect::<Vec<_>>()
-            {
-                let table = if table.is_empty() { "the table for --add" } else { table };
-                row.doubts
-                    .push(format!("{table} has no points for this student; enter them, or 0"));
             }
         }
     }

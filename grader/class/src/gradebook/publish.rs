@@ -285,6 +285,7 @@ impl Plan<'_> {
                 ));
             }
         }
+        say(&self.stray_reviews());
         Ok(scores)
     }
 }

@@ -59,7 +59,16 @@ impl Plan<'_> {
         ] {
             lines.extend((!ids.is_empty()).then(|| format!("{what}: {}", some(&ids))));
         }
+        let tables: Vec<&str> = self.book.rules.tables.iter().map(|table| &*table.name).collect();
+        if tables.len() > 1 {
+            lines.push(format!("tables whose points are added up: {}", tables.join(" + ")));
+        }
         lines.iter().map(|line| printable(line) + "\n").collect()
+    }
+
+    /// Lists the points by hand that fit no student.
+    pub(super) fn stray_reviews(&self) -> String {
+        self.strays.iter().map(|stray| format!("review: {}\n", printable(stray))).collect()
     }
 
     fn scale(&self) -> Option<String> {
@@ -104,7 +113,7 @@ impl Plan<'_> {
                 text += &(printable(&format!("review: {}: {doubt}", row.entry.id)) + "\n");
             }
         }
-        text + "This is only the plan. Nothing was built or written.\n"
+        text + &self.stray_reviews() + "This is only the plan. Nothing was built or written.\n"
     }
 
     fn cells(&self, row: &Row<'_>) -> [String; 6] {

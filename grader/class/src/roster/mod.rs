@@ -71,6 +71,11 @@ impl Student {
     }
 }
 
+/// Splits a [label](Student::label) into the name and the key, if it has both.
+pub(crate) fn split_label(label: &str) -> Option<(&str, &str)> {
+    label.strip_suffix(')')?.rsplit_once(" (")
+}
+
 /// A student or a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Owner {
@@ -224,6 +229,24 @@ impl Roster {
     /// Returns the students with this name.
     pub fn named(&self, text: &str) -> Vec<Owner> {
         self.names.rows(&fold(text)).map(Owner::student).collect()
+    }
+
+    /// Returns the row of the student who had this label in an earlier export.
+    ///
+    /// The key is not enough, because a list may be numbered anew, and Moodle's numbers differ
+    /// between assignments. So a word of the name must agree, and no other student may have that name.
+    pub fn renamed(&self, label: &str) -> Option<usize> {
+        let (name, key) = split_label(label)?;
+        let [row] = self.keys.rows(&key.to_lowercase()).collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        let words = |name: &str| -> BTreeSet<String> {
+            name.split([' ', ',', '-']).map(fold).filter(|word| !word.is_empty()).collect()
+        };
+        let is_similar = !words(name).is_disjoint(&words(&self.students[&row].name));
+        let named = self.named(name);
+        let is_anothers = !named.is_empty() && !named.contains(&Owner::student(row));
+        (is_similar && !is_anothers).then_some(row)
     }
 
     /// Returns the groups with this name. `group 1` also names the group `1`.

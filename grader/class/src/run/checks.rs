@@ -18,7 +18,7 @@ use crate::builder::Workshop;
 use crate::files;
 use crate::record::{self, Conditions};
 use crate::regrade::same_verdicts;
-use crate::sandbox::{Kind, outdated_bubblewrap, selftest};
+use crate::sandbox::{Kind, Sandbox, outdated_bubblewrap, selftest};
 use crate::submission::Grading;
 
 /// The time limit of a test, as a multiple of the time of the reference's slowest test here.
@@ -28,6 +28,24 @@ const TIMEOUT_FACTOR: f64 = 20.0;
 const CONTROL_FACTOR: u64 = 10;
 /// The name of the reference's result in the work folder. It contains the hidden seeds.
 const CONTROL: &str = "control.json";
+
+/// Checks that nothing else uses the id of the sandbox `uid`, because a run ends that user's
+/// processes and removes its files. Later runs with this scratch folder skip the check, so that they
+/// can clean up after an interrupted one.
+pub(super) fn claim_user(sandbox: &Sandbox, place: &Path) -> Result<()> {
+    let claim = place.join(format!("user-{}", sandbox.uid));
+    if sandbox.kind != Kind::Uid || claim.exists() {
+        return Ok(());
+    }
+    if let Some(path) = files::property_of(sandbox.uid) {
+        bail!(
+            "{} belongs to user {}, whose processes and temporary files the sandbox would remove; choose an unused id with --uid",
+            path.display(),
+            sandbox.uid
+        );
+    }
+    record::write(&claim, "")
+}
 
 /// Restricts an existing result of the reference to its owner.
 pub(super) fn hide_control(plan: &Plan) -> Result<()> {

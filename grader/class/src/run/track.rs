@@ -19,7 +19,7 @@ use crate::intake::Accepted;
 use crate::record::{self, Conditions, GradingResult, Score, Times, Verdict, score_file};
 use crate::sandbox::{Kind, Sandbox};
 use crate::submission::Grading;
-use crate::{regrade, seeds, sum, tracks};
+use crate::{folders, regrade, seeds, sum, tracks};
 
 /// The flag of a score that the run's time limit has cut short.
 const OUT_OF_TIME: &str =
@@ -58,6 +58,8 @@ impl Running<'_> {
         let Running { book, progress, say, .. } = *self;
         let (is_on_track, has_work) = (track::is_on(&workspace), !entries.is_empty());
         let mut plan = self.plan.clone();
+        // Cargo reports its programs under their real paths, without links or `..`.
+        plan.place = plan.place.canonicalize().context("the scratch folder cannot be opened")?;
         if is_on_track {
             say("the track \"Raft from a blank file\":\n");
             plan.place.push("own-raft");
@@ -66,6 +68,7 @@ impl Running<'_> {
         set_mode(&plan.place, 0o711)?;
         let helper = own_copy(&plan.place)?;
         let sandbox = Sandbox::find(plan.sandbox, plan.uid, helper)?;
+        checks::claim_user(&sandbox, &self.plan.place)?;
         let mut workshop =
             Workshop::new(workspace, sandbox, plan.place.clone(), plan.shown.clone())?;
         workshop.clean()?;
@@ -78,7 +81,7 @@ impl Running<'_> {
             || self.conversations.is_some();
         if workshop.sandbox.kind == Kind::Uid && confidential {
             // Otherwise a submission could read the hidden seeds and the roster in the reports.
-            set_mode(&plan.out, 0o700)?;
+            folders::close_report(&plan.out)?;
         }
         book.save(&plan.out)?;
         regrade::adopt(&plan.out)?;

@@ -118,6 +118,9 @@ impl Sandbox {
     /// No sandbox works, or the requested one does not.
     pub fn find(asked: Option<Kind>, uid: u32, helper: PathBuf) -> Result<Self> {
         let root = rustix::process::geteuid().is_root();
+        if uid == 0 && asked != Some(Kind::None) {
+            bail!("submissions must not run as root; choose an unused id with --uid");
+        }
         let with = |kind| Sandbox { kind, uid, helper: helper.clone(), root };
         match asked {
             Some(Kind::None) => Ok(with(Kind::None)),

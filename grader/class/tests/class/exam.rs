@@ -2,12 +2,15 @@
 //!
 //! `grader/play/tests/play/exam.rs` checks the questions.
 
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{Class, Ran};
+use crate::cases::plan;
+use crate::support::{Class, Ran, whole};
 
 const ROSTER: &str = "Student,ID,SIS Login ID,Section,Exam (71)
     Points Possible,,,,100
@@ -15,13 +18,29 @@ const ROSTER: &str = "Student,ID,SIS Login ID,Section,Exam (71)
 \"Müller, Zoë\",12,zoe,A,
 ";
 
+const AL: &str = "\"Abel, Al\",10,al,A,\n";
+
 /// Writes an exam about one cheap kind.
 fn exam(class: &Class, folder: &str, roster: &str, stages: &str) -> Ran {
+    exam_with(class, folder, roster, &["--stages", stages, "--each", "2"])
+}
+
+fn exam_with(class: &Class, folder: &str, roster: &str, options: &[&str]) -> Ran {
     class.write("export.csv", roster);
     let mut command = Command::new(env!("CARGO_BIN_EXE_grade-class"));
     command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../.."));
     command.arg("--exam").arg(class.path(folder)).arg("--roster").arg(class.path("export.csv"));
-    Ran::of(command.args(["--stages", stages, "--each", "2"]))
+    Ran::of(command.args(options))
+}
+
+/// Gives the folder the files that version 0.1.16 wrote.
+fn forget_record(class: &Class, folder: &str) {
+    let kept = ["secret.txt", "sheets.html", "keys.html", "points.csv"];
+    for (file, _) in whole(&class.path(folder)) {
+        if !kept.contains(&file.as_str()) {
+            fs::remove_file(class.path(folder).join(file)).unwrap();
+        }
+    }
 }
 
 fn papers(class: &Class, file: &str) -> Vec<Value> {
@@ -45,7 +64,7 @@ fn a_late_student_changes_no_sheet_and_the_points_reach_the_gradebook() {
     // Zoë's name is corrected, and the folder has moved.
     let filled = class.read("midterm/points.csv").replace("\"\"", "40");
     class.write("midterm/points.csv", &filled);
-    std::fs::rename(class.path("midterm"), class.path("done")).unwrap();
+    fs::rename(class.path("midterm"), class.path("done")).unwrap();
     let longer =
         ROSTER.replace("\"Byron", "\"Abel, Al\",10,al,A,\n\"Byron").replace("Müller", "Miller");
     exam(&class, "done", &longer, "1,2b").ends(0).says("add the rows of new students");
@@ -79,4 +98,148 @@ fn an_exam_shares_no_secret_and_no_sheet() {
     class.grade(&["--secret", secret.to_str().unwrap()]).ends(2).complains("belongs to an exam");
     class.write("old/sheets.html", "");
     exam(&class, "old", ROSTER, "2b").ends(2).complains("new sheets would differ");
+}
+
+#[test]
+fn a_repeated_exam_has_the_options_of_the_first() {
+    let class = Class::new();
+    for folder in ["recorded", "former"] {
+        exam(&class, folder, ROSTER, "2b").ends(0);
+        if folder == "former" {
+            forget_record(&class, folder);
+        }
+        let keys = || papers(&class, &format!("{folder}/keys.html"));
+        let (printed, before) = (keys(), whole(&class.path(folder)));
+
+        let ran = exam_with(&class, folder, ROSTER, &["--each", "1"]);
+        ran.ends(2).complains("made with --each 2, not 1");
+        // The options also bind a roster that has none of the earlier students.
+        let ran = exam_with(&class, folder, "name\nAl Abel", &["--stages", "4b"]);
+        ran.ends(2).complains("made with --stages 2b, not 4b");
+        assert!(whole(&class.path(folder)) == before);
+
+        let ran = exam_with(&class, folder, &format!("{ROSTER}{AL}"), &[]);
+        ran.ends(0).says("New sheets: Abel, Al (al)\n");
+        assert_eq!(keys()[..2], printed);
+        assert_eq!(keys()[2]["questions"].as_array().unwrap().len(), 2);
+    }
+}
+
+#[test]
+fn a_printed_sheet_keeps_its_key_whatever_the_roster_says() {
+    let class = Class::new();
+    exam(&class, "midterm", ROSTER, "2b").ends(0);
+    let pages = || ["midterm/sheets.html", "midterm/keys.html"].map(|file| papers(&class, file));
+    let printed = pages();
+
+    let other_ids = "name,id\n\"Byron, Ada\",11\n";
+    exam(&class, "midterm", other_ids, "2b").ends(2).complains("is now Byron, Ada (11)");
+    let swapped = "name,id\n\"Byron, Ada\",zoe\n\"Müller, Zoë\",ada\n";
+    exam(&class, "midterm", swapped, "2b").ends(2).complains("is now Byron, Ada (zoe)");
+    assert_eq!(pages(), printed);
+
+    let ran = exam(&class, "midterm", "name,id\nAl Abel,al\n", "2b");
+    ran.ends(0).says("not in this roster: Byron, Ada (ada), Müller, Zoë (zoe)");
+    assert_eq!(pages().map(|papers| papers[1..].to_vec()), printed);
+    exam(&class, "midterm", ROSTER, "2b").ends(0);
+    assert_eq!(pages().map(|papers| papers.len()), [3, 3]);
+}
+
+#[test]
+fn a_release_with_other_questions_keeps_the_keys() {
+    let class = Class::new();
+    exam(&class, "midterm", ROSTER, "2b").ends(0);
+    let code = papers(&class, "midterm/keys.html")[0]["code"].to_string();
+    let original = whole(&class.path("midterm"));
+    // Each case edits the folder, so that it seems to come from a release with other questions.
+    let edit = |from: &str, to: &str| {
+        for (file, content) in &original {
+            let text = String::from_utf8_lossy(content).replace(from, to);
+            class.write(&format!("midterm/{file}"), text);
+        }
+    };
+    let refused = || {
+        let before = whole(&class.path("midterm"));
+        let ran = exam(&class, "midterm", ROSTER, "2b");
+        ran.ends(2).complains("Byron, Ada (ada)");
+        assert!(whole(&class.path("midterm")) == before);
+        ran
+    };
+
+    edit("\"ask\":\"", "\"ask\":\"Think. ");
+    forget_record(&class, "midterm");
+    let ran = refused();
+    ran.complains("made with version 0.1.16").complains("\"A history\"");
+    ran.complains("--stages 2b --each 2");
+
+    edit("\"answer\":[\"", "\"answer\":[\"E\",\"");
+    refused().complains("\"A history\"");
+
+    edit(&code, "\"000-000\"");
+    fs::remove_file(class.path("midterm/sheets.html")).unwrap();
+    fs::remove_file(class.path("midterm/keys.html")).unwrap();
+    refused();
+
+    // Better reasons change no mark.
+    edit("\"reasons\":[\"", "\"reasons\":[\"Well. ");
+    exam(&class, "midterm", ROSTER, "2b").ends(0);
+}
+
+#[test]
+fn an_exam_replaces_only_its_own_files() {
+    let class = Class::new();
+    for file in ["keys.html", "exam.json"] {
+        class.write(&format!("{file}.d/{file}"), "mine");
+        exam(&class, &format!("{file}.d"), ROSTER, "2b").ends(2).complains(file);
+        assert_eq!(whole(&class.path(&format!("{file}.d"))), [(file.into(), b"mine".into())]);
+    }
+    // The links lead to a drive that is not plugged in.
+    for (file, code) in [("secret.txt", 2), ("points.csv", 0)] {
+        let link = class.path(&format!("{file}.d/{file}"));
+        fs::create_dir(link.parent().unwrap()).unwrap();
+        symlink(class.path("drive/file"), &link).unwrap();
+        exam(&class, &format!("{file}.d"), ROSTER, "2b").ends(code);
+        assert!(link.is_symlink());
+    }
+
+    exam(&class, "final", ROSTER, "2b").ends(0);
+    let keys = class.path("final/keys.html");
+    fs::set_permissions(&keys, fs::Permissions::from_mode(0o600)).unwrap();
+    exam(&class, "final", ROSTER, "2b").ends(0);
+    assert_eq!(keys.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    class.write("final/keys.html", "mine");
+    exam(&class, "final", ROSTER, "2b").ends(2).complains("keys.html");
+    assert_eq!(class.read("final/keys.html"), "mine");
+}
+
+#[test]
+fn a_second_sitting_is_not_added_to_the_first() {
+    let class = Class::new();
+    for (folder, stages) in [("midterm", "2b"), ("again", "2b"), ("final", "4b")] {
+        exam(&class, folder, ROSTER, stages).ends(0);
+    }
+    forget_record(&class, "midterm");
+    let add = |marks: [(&str, [u8; 2]); 2]| {
+        let tables = marks.map(|(exam, [ada, zoe])| {
+            let rows = format!("student,points,reason\nada,{ada},{exam}\nzoe,{zoe},{exam}\n");
+            class.write(&format!("{exam}/points.csv"), rows);
+            format!("../{exam}/points.csv")
+        });
+        let options = ["--out-of", "50", "--add", &tables[0], "--add", &tables[1]];
+        plan(&class, ROSTER, &["ada.zip", "zoe.zip"], &options)
+    };
+    let doubt = "review: Byron, Ada (ada): midterm/points.csv and";
+    // The same kinds of questions, or only a few students, are signs of a second sitting.
+    add([("midterm", [15, 20]), ("again", [30, 25])]).ends(1).says(doubt).says("two sittings");
+    add([("midterm", [15, 20]), ("final", [30, 0])]).ends(1).says("doubt: Byron, Ada (ada)\n");
+    add([("midterm", [0, 20]), ("again", [30, 0])]).ends(0);
+    add([("midterm", [15, 20]), ("final", [30, 25])])
+        .ends(0)
+        .says("added up: midterm/points.csv + final/points.csv");
+
+    // An exam is for everybody, even if the column has no maximum.
+    class.write("final/points.csv", "student,points,reason\nada,3,final\n");
+    plan(&class, "id\nada\nzoe", &["ada.zip", "zoe.zip"], &["--add", "../final/points.csv"])
+        .ends(1)
+        .says("zoe: points.csv has no points");
 }

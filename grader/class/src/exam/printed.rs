@@ -1,0 +1,233 @@
+//! What an exam's folder knows about the sheets that it has made, and that may be on paper by now.
+//!
+//! The two [pages](Page) have each student's [`Paper`]. The [`Record`] has the options and the
+//! release. It repeats the check codes, so that pages that were lost can be made again and trusted.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::record;
+
+pub(super) const RECORD: &str = "exam.json";
+pub(super) const SHEETS: &str = "sheets.html";
+pub(super) const KEYS: &str = "keys.html";
+
+/// The release that wrote folders without a record.
+const FORMER_RELEASE: &str = "0.1.16";
+/// The kinds of questions in that release, with their stages.
+const FORMER_KINDS: [(&str, &str); 10] = [
+    ("2aa", "The next election"),
+    ("2ab", "An append"),
+    ("2ab", "Entries in danger"),
+    ("2b", "A history"),
+    ("3a", "Who counts"),
+    ("3b", "Old maps"),
+    ("4b", "Reads"),
+    ("4b", "Prewrites"),
+    ("4c", "A lock in the way"),
+    ("4c", "A missing rule"),
+];
+
+/// The options that choose the questions.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Options {
+    /// The ids of the stages, in lower case.
+    pub stages: Vec<String>,
+    /// The number of questions of each kind.
+    pub each: usize,
+}
+
+/// How an exam was made.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Record {
+    /// The version of the course that made the first sheets.
+    pub release: String,
+    #[serde(flatten)]
+    pub options: Options,
+    /// The titles of the questions, which are the same on every sheet.
+    pub titles: Vec<String>,
+    /// All sheets, without their questions.
+    pub sheets: Vec<Paper>,
+}
+
+/// A student's sheet or key.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Paper {
+    /// The student's label, such as `Zoë Müller (zoe)`.
+    pub student: String,
+    /// The checksum of the sheet.
+    pub code: String,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    questions: Vec<Question>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+struct Question {
+    title: String,
+    parts: Vec<Part>,
+    /// The text and the figure.
+    #[serde(flatten)]
+    situation: Value,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+struct Part {
+    reasons: Vec<String>,
+    /// What is asked, the choices and the answer.
+    #[serde(flatten)]
+    task: Value,
+}
+
+/// One of the two pages, as `grader/play` writes it: data in JSON, inside the code that draws it.
+pub(super) struct Page {
+    before: String,
+    data: Data,
+    after: String,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Data {
+    papers: Vec<Paper>,
+    #[serde(flatten)]
+    heading: Value,
+}
+
+impl Record {
+    /// Reads the record of a folder. Returns `None` if the folder has made no sheets yet.
+    pub fn read(folder: &Path) -> Result<Option<Self>> {
+        let path = folder.join(RECORD);
+        if path.exists() {
+            let failed = || format!("{} cannot be read; restore it", path.display());
+            return serde_json::from_slice(&fs::read(&path).with_context(failed)?)
+                .with_context(failed);
+        }
+        for file in [KEYS, SHEETS] {
+            if let Some(page) = Page::read(&folder.join(file))? {
+                return Ok(page.papers().first().map(Record::of_former));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Works out the options of a folder without a record, from the questions on one paper.
+    fn of_former(paper: &Paper) -> Self {
+        let titles = paper.titles();
+        let asked = FORMER_KINDS.iter().filter(|(_, kind)| titles.iter().any(|one| one == kind));
+        let mut stages: Vec<String> = asked.map(|(stage, _)| stage.to_string()).collect();
+        stages.dedup();
+        let each = titles.iter().filter(|title| **title == titles[0]).count();
+        let options = Options { stages, each };
+        Record { release: FORMER_RELEASE.into(), options, titles, sheets: Vec::new() }
+    }
+
+    pub fn write(&self, folder: &Path) -> Result<()> {
+        record::write(&folder.join(RECORD), record::json(self))
+    }
+}
+
+impl Paper {
+    pub fn titles(&self) -> Vec<String> {
+        self.questions.iter().map(|question| question.title.clone()).collect()
+    }
+
+    pub fn without_questions(&self) -> Paper {
+        Paper { questions: Vec::new(), ..self.clone() }
+    }
+
+    /// Returns the titles of the questions that `new` asks or answers differently. Other reasons
+    /// do not count, because they change no mark.
+    pub fn changed_questions(&self, new: &Paper) -> Vec<String> {
+        let is_kept = |old: &Question| new.questions.iter().any(|new| old.is_marked_like(new));
+        let changed = self.questions.iter().filter(|old| !is_kept(old));
+        changed.map(|old| old.title.clone()).collect()
+    }
+}
+
+impl Question {
+    fn is_marked_like(&self, other: &Question) -> bool {
+        let tasks = self.parts.iter().map(|part| &part.task);
+        self.situation == other.situation && tasks.eq(other.parts.iter().map(|part| &part.task))
+    }
+}
+
+impl Page {
+    /// Reads a page. Returns `None` if the file does not exist.
+    pub fn read(path: &Path) -> Result<Option<Self>> {
+        if path.symlink_metadata().is_err() {
+            return Ok(None);
+        }
+        let text = fs::read_to_string(path)
+            .with_context(|| format!("{} cannot be read", path.display()))?;
+        let page = Page::parse(&text).with_context(|| {
+            format!(
+                "{} is not a page that this command has written; restore it, or move it away",
+                path.display()
+            )
+        })?;
+        Ok(Some(page))
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        const OPENING: &str = "type=\"application/json\">";
+        let (before, rest) = text.split_at(text.find(OPENING)? + OPENING.len());
+        let (data, after) = rest.split_at(rest.find("</script>")?);
+        Some(Page {
+            before: before.into(),
+            data: serde_json::from_str(data).ok()?,
+            after: after.into(),
+        })
+    }
+
+    pub fn papers(&self) -> &[Paper] {
+        &self.data.papers
+    }
+
+    /// Adds papers at the end.
+    pub fn append(&mut self, papers: Vec<Paper>) {
+        self.data.papers.extend(papers);
+    }
+
+    pub fn write(&self, path: &Path) -> Result<()> {
+        // No text in the data may close its element.
+        let data = serde_json::to_string(&self.data)?.replace('<', "\\u003c");
+        record::write(path, [self.before.as_str(), &data, &self.after].concat())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::{Config, RngSeed};
+
+    use super::*;
+
+    proptest! {
+        #![proptest_config(Config {
+            rng_seed: RngSeed::Fixed(1),
+            failure_persistence: None,
+            ..Config::default()
+        })]
+
+        #[test]
+        fn any_name_survives_a_page_and_a_cut_page_is_not_misread(
+            student in "(</script>|type=\"application/json\">|\\PC){0,6}",
+            length in 0..200_usize,
+        ) {
+            let empty = r#"<script type="application/json">{"papers": []}</script>"#;
+            let mut page = Page::parse(empty).unwrap();
+            let code = "000-000".into();
+            page.append(vec![Paper { student: student.clone(), code, questions: Vec::new() }]);
+            let folder = tempfile::tempdir().unwrap();
+            page.write(&folder.path().join(KEYS)).unwrap();
+
+            let text = fs::read_to_string(folder.path().join(KEYS)).unwrap();
+            prop_assert_eq!(&Page::parse(&text).unwrap().data.papers[0].student, &student);
+            let cut: String = text.chars().take(length).collect();
+            prop_assert_eq!(Page::parse(&cut).is_some(), cut == text);
+        }
+    }
+}

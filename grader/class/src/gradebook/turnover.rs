@@ -1,0 +1,44 @@
+//! Carries the saved decisions over to a new export, in which students have new names or have left.
+
+use std::collections::BTreeSet;
+
+use anyhow::Result;
+
+use super::Gradebook;
+use super::manual::Directory;
+use crate::inbox::Entry;
+use crate::roster::split_label;
+
+impl Gradebook {
+    /// Compares the students with those of the `earlier` run in the same report folder.
+    pub(super) fn follow_students(&mut self, earlier: &Gradebook) -> Result<()> {
+        let Some(roster) = self.roster()? else { return Ok(()) };
+        let now = Directory::new(&self.entries, Some(&roster));
+
+        let unlisted: Vec<String> =
+            self.history.keys().filter(|id| !self.lists(id)).cloned().collect();
+        for id in unlisted {
+            if let Some(entry) = now.renamed(&id)
+                && let Some(history) = self.history.remove(&id)
+            {
+                self.history.entry(entry.id.clone()).or_insert(history);
+            }
+        }
+
+        // Without a key, a student who has left cannot be told from one with a new name.
+        let has_left = |entry: &&Entry| {
+            let label = split_label(&entry.id);
+            label.is_some_and(|(name, key)| now.fits(name).is_empty() && now.fits(key).is_empty())
+        };
+        let earlier_roster = earlier.roster().unwrap_or_default();
+        let before = Directory::new(&earlier.entries, earlier_roster.as_ref());
+        let mut departed = BTreeSet::new();
+        for row in &self.rules.overrides {
+            if before.of(row).is_ok_and(|team| team.iter().all(has_left)) {
+                departed.insert(row.student.clone());
+            }
+        }
+        self.departed.extend(departed);
+        Ok(())
+    }
+}
