@@ -319,7 +319,7 @@ fn merge(out: &Path, shards: &[PathBuf]) -> Result<ExitCode> {
         }
     }
     folders::check_report(out, &book)?;
-    // A merge may be repeated with more shards, but must not replace the decisions of another report.
+    // A merge may be repeated with more shards, but must not replace another report's decisions.
     if Gradebook::is_saved_in(out) {
         let mut earlier = Gradebook::load(out)?;
         earlier.entries.clear();

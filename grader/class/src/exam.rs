@@ -6,7 +6,7 @@
 //!
 //! Invariant: a sheet that the folder has made keeps its key. Any sheet may be on paper, and other
 //! options or another release would draw other questions from the same seed. So the pages are drawn
-//! in a temporary folder. They replace the [`printed`] ones only after [`repeat`] has compared them.
+//! in a temporary folder. They replace the [`printed`] ones only if [`repeat`] finds no change.
 
 mod printed;
 mod repeat;
@@ -158,7 +158,7 @@ impl Exam {
         let unlisted = changes.compare(&first.sheets, &now.sheets);
         if let Some(why) = changes.explain(&first, &now) {
             bail!(
-                "this command does not give the exam in {} again, so its sheets and keys stay as they are\n{why}\nFor a different exam, name a new folder.",
+                "the exam in {} would change, so nothing was written\n{why}\nFor a different exam, name a new folder.",
                 self.folder.display()
             );
         }

@@ -85,7 +85,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Nothing marks a second sitting. But it usually has the questions of the first, or few students.
+    /// A second sitting has no mark, but it usually has the first one's kinds, or few students.
     fn ask_about_sittings(&mut self) {
         let has_roster = self.roster.is_some();
         let exams = self.exams();
@@ -114,7 +114,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Stops the run if the row may be a typing error for a student who would get a number without it.
+    /// Stops the run if the row may be meant for a student who would get a number without it.
     fn ask_about_stray(&mut self, stray: &Manual, why: &str) {
         if stray.is_blank {
             return;

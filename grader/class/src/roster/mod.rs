@@ -234,7 +234,8 @@ impl Roster {
     /// Returns the row of the student who had this label in an earlier export.
     ///
     /// The key is not enough, because a list may be numbered anew, and Moodle's numbers differ
-    /// between assignments. So a word of the name must agree, and no other student may have that name.
+    /// between assignments. So a word of the name must agree, and no other student may have
+    /// that name.
     pub fn renamed(&self, label: &str) -> Option<usize> {
         let (name, key) = split_label(label)?;
         let [row] = self.keys.rows(&key.to_lowercase()).collect::<Vec<_>>()[..] else {

@@ -30,8 +30,8 @@ const CONTROL_FACTOR: u64 = 10;
 const CONTROL: &str = "control.json";
 
 /// Checks that nothing else uses the id of the sandbox `uid`, because a run ends that user's
-/// processes and removes its files. Later runs with this scratch folder skip the check, so that they
-/// can clean up after an interrupted one.
+/// processes and removes its files. Later runs with this scratch folder skip the check, so that
+/// they can clean up after an interrupted one.
 pub(super) fn claim_user(sandbox: &Sandbox, place: &Path) -> Result<()> {
     let claim = place.join(format!("user-{}", sandbox.uid));
     if sandbox.kind != Kind::Uid || claim.exists() {
