@@ -4,11 +4,16 @@
 //! | error | reported in | reaction of the client |
 //! |---|---|---|
 //! | wrong region, invalid request | the response ([`respond`]) | asks elsewhere, or reports it |
+//! | an invalid batch get or checksum | also `region_error` ([`final_refusal`]) | reports it |
+//! | an invalid scan | status InvalidArgument | reports it |
 //! | the answer is too large | status ResourceExhausted | should ask for less |
 //! | this machine's data is damaged | status DataLoss | tries ten times, then reports it |
 //! | the disk failed: *indefinite*, a write may have happened | status Unavailable | the same |
 //! | a raw scan has reached the reserved last region | status OutOfRange | reports it |
 //! | the call is not served here | status Unimplemented | reports it |
+//!
+//! Batch gets, checksums and scans are special because official clients do not read the error in
+//! their responses. They would take the rest of the response for the result.
 //!
 //! # A write runs to its end
 //!
@@ -36,8 +41,8 @@ use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{
-    Call, Commands, GrpcService, Pairs, Stop, answer_commands, on_blocking_thread, unserved,
-    with_commands,
+    Call, Commands, GrpcService, Pairs, Stop, answer_commands, final_refusal, on_blocking_thread,
+    unserved, with_commands,
 };
 use crate::keys::TAIL_START;
 use crate::raw::{self, MAX_KEY_LEN, RawApi, respond};
@@ -90,6 +95,25 @@ type Answer<R> = Result<Response<R>, Status>;
 /// Converts the result of a handler to the answer for the client.
 fn answer<R: raw::Response>(result: Result<R>) -> Answer<R> {
     respond(result).map(Response::new).map_err(|error| status_of(&error))
+}
+
+/// Works like [`answer`], but repeats a refusal in `region_error`.
+fn answer_in_both_places<R: raw::Response>(result: Result<R>) -> Answer<R> {
+    let reason = refusal_of(&result);
+    let mut response = answer(result)?;
+    if let Some(reason) = reason {
+        response.get_mut().set_region_error(final_refusal(&reason));
+    }
+    Ok(response)
+}
+
+/// Returns the text of an error that [`respond`] would put into the response's `error` or pair.
+fn refusal_of<R>(result: &Result<R>) -> Option<String> {
+    match result {
+        Err(Error::AnswerTooLarge { .. }) => None,
+        Err(error) if error.is_deterministic() => Some(error.to_string()),
+        _ => None,
+    }
 }
 
 /// Returns the gRPC status for an error that a response has no field for, and logs a failure.
@@ -172,7 +196,8 @@ impl<S: Storage> Tikv for TikvService<S> {
     ) -> Answer<RawBatchGetResponse> {
         let mut pairs = Pairs::new(Call::of(&request));
         let read = self.raw.batch_get_into(request.into_inner(), &mut pairs).await;
-        answer(read.map(|()| RawBatchGetResponse { pairs: pairs.finish(), ..Default::default() }))
+        let response = |()| RawBatchGetResponse { pairs: pairs.finish(), ..Default::default() };
+        answer_in_both_places(read.map(response))
     }
 
     async fn raw_get_key_ttl(
@@ -198,7 +223,12 @@ impl<S: Storage> Tikv for TikvService<S> {
         let ranges = vec![KeyRange { start_key, end_key }];
         let scan =
             RawBatchScanRequest { context, ranges, each_limit: limit, key_only, cf, reverse };
-        answer(self.scan(call, scan, |kvs| RawScanResponse { kvs, ..Default::default() }).await)
+        let read = self.scan(call, scan, |kvs| RawScanResponse { kvs, ..Default::default() }).await;
+        // A region error is not enough here, because the Python client ignores that, too.
+        match refusal_of(&read) {
+            Some(reason) => Err(Status::invalid_argument(reason)),
+            None => answer(read),
+        }
     }
 
     async fn raw_batch_scan(
@@ -214,7 +244,8 @@ impl<S: Storage> Tikv for TikvService<S> {
         request: Request<RawChecksumRequest>,
     ) -> Answer<RawChecksumResponse> {
         let (raw, request) = (self.raw.clone(), request.into_inner());
-        answer(on_blocking_thread(async move { raw.raw_checksum(request).await }).await.flatten())
+        let checksum = on_blocking_thread(async move { raw.raw_checksum(request).await });
+        answer_in_both_places(checksum.await.flatten())
     }
 
     async fn raw_put(&self, request: Request<RawPutRequest>) -> Answer<RawPutResponse> {

@@ -14,6 +14,7 @@
 //!   against a scheduler that was restored from an older copy.
 //! - `regions`: calls about regions, such as a split.
 //! - `shortage`: the writes that a store refuses while it is short of disk space.
+//! - `overlooked`: repeats the errors that an official client would take for an answer.
 //! - `portions`: scans and batch gets with large answers.
 //! - `measured`: the duration of client calls.
 //! - [`Watch`]: the state of a running store, for the dashboard and for debugging.
@@ -35,6 +36,7 @@ mod horizon;
 mod last_timestamp;
 mod leaderships;
 pub mod measured;
+mod overlooked;
 mod playground;
 mod portions;
 mod regions;

@@ -1,7 +1,8 @@
 //! The store's gRPC service, with the transactional calls.
 //!
 //! [`respond`] puts errors into the response. Errors that the response has no field for become a
-//! gRPC status, as in project 1.
+//! gRPC status, as in project 1. Where an official client would overlook the error,
+//! [`repeat_error`] also puts it into another field.
 //!
 //! # A write always runs to its end
 //!
@@ -48,6 +49,7 @@ use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::measured::time_command;
+use super::overlooked::repeat_error;
 use super::portions;
 use super::regions::Regions;
 use super::shortage::Refusal;
@@ -251,7 +253,8 @@ impl<S: Storage> Tikv for TxnService<S> {
 
     async fn kv_batch_get(&self, request: Request<BatchGetRequest>) -> Answer<BatchGetResponse> {
         let (txn, call) = (self.reading(), Call::of(&request));
-        self.answer(Part::Transactions, portions::batch_get(txn, request.into_inner(), call)).await
+        let read = portions::batch_get(txn, request.into_inner(), call);
+        self.answer(Part::Transactions, read).await.map(repeat_error)
     }
 
     async fn kv_scan(&self, request: Request<ScanRequest>) -> Answer<ScanResponse> {
@@ -308,12 +311,8 @@ impl<S: Storage> Tikv for TxnService<S> {
         request: Request<PessimisticRollbackRequest>,
     ) -> Answer<PessimisticRollbackResponse> {
         let txn = self.txn.clone();
-        self.write(
-            Part::Transactions,
-            request,
-            |r| async move { txn.kv_pessimistic_rollback(r).await },
-        )
-        .await
+        let release = |r| async move { txn.kv_pessimistic_rollback(r).await };
+        self.write(Part::Transactions, request, release).await.map(repeat_error)
     }
 
     async fn kv_txn_heart_beat(
@@ -348,12 +347,8 @@ impl<S: Storage> Tikv for TxnService<S> {
         request: Request<CheckSecondaryLocksRequest>,
     ) -> Answer<CheckSecondaryLocksResponse> {
         let txn = self.txn.clone();
-        self.write(
-            Part::Recovery,
-            request,
-            |r| async move { txn.kv_check_secondary_locks(r).await },
-        )
-        .await
+        let check = |r| async move { txn.kv_check_secondary_locks(r).await };
+        self.write(Part::Recovery, request, check).await.map(repeat_error)
     }
 
     async fn kv_resolve_lock(
@@ -361,7 +356,8 @@ impl<S: Storage> Tikv for TxnService<S> {
         request: Request<ResolveLockRequest>,
     ) -> Answer<ResolveLockResponse> {
         let txn = self.txn.clone();
-        self.write(Part::Recovery, request, |r| async move { txn.kv_resolve_lock(r).await }).await
+        let resolve = |r| async move { txn.kv_resolve_lock(r).await };
+        self.write(Part::Recovery, request, resolve).await.map(repeat_error)
     }
 
     async fn kv_cleanup(&self, request: Request<CleanupRequest>) -> Answer<CleanupResponse> {
@@ -394,7 +390,7 @@ impl<S: Storage> Tikv for TxnService<S> {
                 None => txn.unsafe_destroy_range(request.into_inner()).await,
             }
         };
-        self.answer(Part::Transactions, call.to_the_end(destroy)).await
+        self.answer(Part::Transactions, call.to_the_end(destroy)).await.map(repeat_error)
     }
 
     async fn get_lock_wait_info(

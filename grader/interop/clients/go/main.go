@@ -1,13 +1,14 @@
 // Command clients works on a cluster with the official Go client and checks every value that the
 // cluster acknowledged.
 //
-// Usage: clients [-faults] [-seconds N] PD_ADDRESS[,...]
+// Usage: clients [-faults | -full-disk | -refused-reads] [-seconds N] PD_ADDRESS[,...]
 //
 // It has two writers, one for raw keys and one for transactions. Each writer is the only one for
 // its keys, so it always knows what a read must return. A third task moves the GC safe point.
 //
 // With -faults, it runs the scenes of package faults instead. There the cluster stays healthy, and
-// the clients lose answers and are killed.
+// the clients lose answers and are killed. With -full-disk or -refused-reads, it runs one scene in
+// which a store refuses calls.
 package main
 
 import (
@@ -38,17 +39,24 @@ const safePointAge = 40 * time.Second
 
 func main() {
 	withFaults := flag.Bool("faults", false, "lose answers and kill clients; GC must be off")
+	fullDisk := flag.Bool("full-disk", false, "commit while the caller fills the store's disk")
+	refusedReads := flag.Bool("refused-reads", false, "send invalid raw reads")
 	seconds := flag.Int("seconds", 0, "how long to write (default 110, or 20 with -faults)")
 	flag.Parse()
 	if flag.NArg() != 1 {
-		fmt.Fprintln(os.Stderr, "Usage: clients [-faults] [-seconds N] PD_ADDRESS[,...]")
+		fmt.Fprintln(os.Stderr, "Usage: clients [-faults | -full-disk | -refused-reads] [-seconds N] PD_ADDRESS[,...]")
 		os.Exit(2)
 	}
 	// The client's own timers need more than 100 seconds.
 	mode, level, usualSeconds := run, "warn", 110
-	if *withFaults {
+	switch {
+	case *withFaults:
 		// The client logs every injected fault, which would bury the result.
 		mode, level, usualSeconds = faults.Run, "fatal", 20
+	case *fullDisk:
+		mode, level = faults.FullDisk, "fatal"
+	case *refusedReads:
+		mode, level = faults.RefusedReads, "fatal"
 	}
 	// The client logs to standard output, which is for the result.
 	logger, properties, err := log.InitLoggerWithWriteSyncer(

@@ -11,6 +11,7 @@ pub(crate) mod official_clients;
 pub(crate) mod python;
 pub(crate) mod ranges;
 pub(crate) mod raw_client;
+pub(crate) mod refusals;
 mod seats;
 pub(crate) mod tls;
 pub(crate) mod txn_client;

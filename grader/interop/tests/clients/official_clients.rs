@@ -6,14 +6,16 @@
 //! this test takes two minutes, and up to two more when it runs for the first time: it downloads
 //! the clients, and compiles the Go client.
 //!
-//! Further tests here need the Go client: its program injects faults of clients, and its kvproto is
-//! newer than the Rust client's.
+//! Further tests here need the Go client: its program injects faults of clients and meets
+//! refusals, and its kvproto is newer than the Rust client's.
 //!
 //! `.ci/run clients` runs the tests. `OFFICIAL_CLIENTS_SECONDS=20` makes them shorter:
 //!
 //! ```text
 //! cargo test -p interop --test main -- official_clients --ignored --nocapture
 //! ```
+
+mod refusals;
 
 use std::fs;
 use std::path::Path;

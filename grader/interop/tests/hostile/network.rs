@@ -52,7 +52,9 @@ async fn an_unknown_column_family_is_named_in_the_answer() {
     }
     let in_first_pair = |pairs: Vec<KvPair>| check(&pairs[0].error.as_ref().unwrap().abort);
     let request = RawScanRequest { cf: cf(), ..Default::default() };
-    in_first_pair(store.raw_scan(request).await.unwrap().into_inner().kvs);
+    let status = store.raw_scan(request).await.unwrap_err();
+    assert_eq!(status.code(), tonic::Code::InvalidArgument);
+    check(status.message());
     let request = RawBatchScanRequest { cf: cf(), ..Default::default() };
     in_first_pair(store.raw_batch_scan(request).await.unwrap().into_inner().kvs);
     let request = RawBatchGetRequest { cf: cf(), ..Default::default() };

@@ -29,7 +29,7 @@ mod unserved;
 mod weight;
 mod wire;
 
-pub use batch::{Commands, answer_commands, unserved, with_commands};
+pub use batch::{Commands, answer_commands, final_refusal, unserved, with_commands};
 pub use blocking::on_blocking_thread;
 pub use budget::Call;
 pub use pairs::Pairs;

@@ -1,6 +1,6 @@
 //! Tests real stores on disks that really run out.
 
-mod disks;
+pub(crate) mod disks;
 mod seeded;
 
 use interop::wait::until;

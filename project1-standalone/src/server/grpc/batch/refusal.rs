@@ -25,6 +25,13 @@ use tonic::{Code, Status};
 /// The kind of the command whose answer has its `region_error` in field 2. All others use field 1.
 const COPROCESSOR: u32 = 22;
 
+/// Returns the one region error that official clients do not retry. They give `reason` to their
+/// users. It carries the refusals that have no other place which all clients read.
+pub fn final_refusal(reason: &str) -> errorpb::Error {
+    let raft_entry_too_large = Some(RaftEntryTooLarge::default());
+    errorpb::Error { message: reason.into(), raft_entry_too_large, ..Default::default() }
+}
+
 /// Returns the status of a command that is not served. It names the command.
 pub fn unserved(command: &Cmd) -> Status {
     /// Keeps the first part of a debug output, which is the variant's name.
@@ -78,21 +85,19 @@ impl Refusals {
     /// Returns the encoded answer for a failed command, or `None` for an answer without content.
     /// Logs the first refusal of each sort.
     pub(super) fn answer(&self, kind: u32, status: &Status) -> Option<Bytes> {
-        let mut error = errorpb::Error { message: status.message().into(), ..Default::default() };
-        match status.code() {
+        let error = match status.code() {
             _ if kind == 0 => return None,
             Code::Unimplemented
             | Code::ResourceExhausted
             | Code::OutOfRange
-            | Code::InvalidArgument => {
-                error.raft_entry_too_large = Some(RaftEntryTooLarge::default());
-            }
+            | Code::InvalidArgument => final_refusal(status.message()),
             Code::Aborted => {
-                let reason = error.message.clone();
-                error.server_is_busy = Some(ServerIsBusy { reason, ..Default::default() });
+                let message = status.message().to_owned();
+                let busy = ServerIsBusy { reason: message.clone(), ..Default::default() };
+                errorpb::Error { message, server_is_busy: Some(busy), ..Default::default() }
             }
             _ => return None,
-        }
+        };
         let sort = (kind.min(255), status.code().into());
         if self.logged.lock().unwrap_or_else(PoisonError::into_inner).insert(sort) {
             tracing::warn!("{}", status.message());
