@@ -146,11 +146,11 @@ async fn clients_read_the_refusal_of_a_timestamp() {
         format!("{answers:?}").contains("GC safe point").then_some(())
     })
     .await;
-    let ahead = Request { ts: u64::MAX / 2, ..old.clone() };
+    let ahead = Request { ts: u64::MAX / 2, safe_point: u64::MAX / 2, ..old.clone() };
     let refusals: [Refusal; _] = [
         ("GC safe point", old.clone(), &[TXN_READS, LOCKS]),
         ("from the future", ahead, &[TXN_READS, "KvScanLock KvGC"]),
-        ("above the scheduler's", Request { ts: old.ts + 2, ..old }, &["KvGC"]),
+        ("above the scheduler's", Request { safe_point: old.ts + 2, ..old }, &["KvGC"]),
     ];
     assert_read(&store, STORE, &refusals).await;
 }

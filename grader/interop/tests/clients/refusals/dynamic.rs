@@ -46,15 +46,25 @@ pub struct Request {
     pub key: Vec<u8>,
     pub value: Vec<u8>,
     pub cf: &'static str,
-    /// All timestamps except that of a commit.
+    /// The timestamp of a read, and the start of a transaction.
     pub ts: u64,
     pub commit_ts: u64,
+    pub safe_point: u64,
 }
 
 impl Default for Request {
     fn default() -> Self {
         let (context, key, value) = (Context::default(), b"a".to_vec(), b"v".to_vec());
-        Request { context, cluster_id: 0, key, value, cf: "", ts: 100, commit_ts: 200 }
+        Request {
+            context,
+            cluster_id: 0,
+            key,
+            value,
+            cf: "",
+            ts: 100,
+            commit_ts: 200,
+            safe_point: 0,
+        }
     }
 }
 
@@ -80,8 +90,10 @@ impl Request {
                 ("cf", _) => Value::String(self.cf.into()),
                 ("limit" | "each_limit" | "count", Kind::Uint32) => Value::U32(1),
                 ("rollback_if_not_exist" | "previous_not_exist", _) => Value::Bool(true),
-                ("version" | "max_version" | "start_version" | "safe_point", _)
-                | ("lock_ts" | "for_update_ts", _) => Value::U64(self.ts),
+                ("version" | "max_version" | "start_version" | "lock_ts" | "for_update_ts", _) => {
+                    Value::U64(self.ts)
+                }
+                ("safe_point", _) => Value::U64(self.safe_point),
                 ("commit_version", _) => Value::U64(self.commit_ts),
                 ("cluster_id", _) => Value::U64(self.cluster_id),
                 _ => continue,
