@@ -152,7 +152,8 @@ impl Cluster {
             Some(store) => {
                 let text = format!(
                     "no timestamps: store {store} has seen one that is more than a day ahead of \
-                     this machine's clock. Correct the clock"
+                     this machine's clock. Correct the clock. If it is right, see the \
+                     scheduler's log"
                 );
                 refusal(ErrorType::Unknown, text)
             }
@@ -270,7 +271,11 @@ impl Cluster {
                 "store {store} reports a timestamp of {physical} ms, more than a day ahead of this machine's clock ({wall} ms): correct the clock"
             );
             if !self.restart.timestamps && self.restart.ahead.insert(store, now).is_none() {
-                tracing::error!("{text}; until then the scheduler allocates no timestamps");
+                tracing::error!(
+                    "{text}; until then the scheduler allocates no timestamps. If this clock is \
+                     right, a scheduler's clock was once ahead: set this one to the reported time \
+                     until a transaction works, and then set it back"
+                );
             }
             return Err(refusal(ErrorType::InvalidValue, text));
         }
