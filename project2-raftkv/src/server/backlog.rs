@@ -4,6 +4,9 @@
 //! commits would grow until each takes seconds, and every reader would wait for them. So inputs
 //! that bring data wait in front of the store. Heartbeats, votes, acknowledgements and reads
 //! overtake them. To Raft this looks like a slow network.
+//!
+//! A store may also hold only its own clients' writes, while its earlier ones wait for followers.
+//! Other leaders' entries then overtake those writes, because the followers may be waiting, too.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -26,6 +29,15 @@ const BACKLOG_BYTES: usize = 64 << 20;
 
 /// The approximate memory of an input without its data, in bytes.
 const INPUT_BYTES: usize = 512;
+
+/// The inputs that the store cannot take now.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Hold {
+    Nothing,
+    /// The writes of this store's clients.
+    Writes,
+    All,
+}
 
 /// The waiting inputs with their sizes, the oldest first.
 pub(super) struct Backlog<W> {
@@ -58,10 +70,6 @@ fn append_id<W>(input: &Input<W>) -> Option<(RegionId, Term, Index, usize)> {
 impl<W> Backlog<W> {
     pub(super) fn new() -> Self {
         Backlog { waiting: VecDeque::new(), bytes: 0 }
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.waiting.is_empty()
     }
 
     /// Keeps an input that brings data. Returns any other input.
@@ -98,15 +106,35 @@ impl<W> Backlog<W> {
         }
     }
 
-    /// Removes and returns the inputs for one round.
-    pub(super) fn release(&mut self, behind: bool) -> impl Iterator<Item = Input<W>> {
-        let wanted = if behind { 0 } else { ROUND_BYTES };
-        let left = self.bytes.saturating_sub(wanted).min(BACKLOG_BYTES);
-        std::iter::from_fn(move || {
-            let (bytes, input) = (self.bytes > left).then(|| self.waiting.pop_front())??;
-            self.bytes -= bytes;
-            Some(input)
-        })
+    /// Returns the place of the oldest input that may go to the store.
+    fn next(&self, hold: Hold) -> Option<usize> {
+        let is_write = |input: &Input<W>| matches!(input, Input::Request(..));
+        match hold {
+            _ if self.bytes > BACKLOG_BYTES => Some(0),
+            Hold::Nothing => (!self.waiting.is_empty()).then_some(0),
+            Hold::Writes => self.waiting.iter().position(|(_, input)| !is_write(input)),
+            Hold::All => None,
+        }
+    }
+
+    /// Returns true if an input may go to the store.
+    pub(super) fn has_next(&self, hold: Hold) -> bool {
+        self.next(hold).is_some()
+    }
+
+    /// Returns the size of the inputs that must wait for a later round than this one, in bytes.
+    pub(super) fn beyond_round(&self) -> usize {
+        self.bytes.saturating_sub(ROUND_BYTES).min(BACKLOG_BYTES)
+    }
+
+    /// Removes and returns the next input for the store, unless only `left` bytes are waiting.
+    pub(super) fn release(&mut self, hold: Hold, left: usize) -> Option<Input<W>> {
+        if self.bytes <= left {
+            return None;
+        }
+        let (bytes, input) = self.waiting.remove(self.next(hold)?)?;
+        self.bytes -= bytes;
+        Some(input)
     }
 }
 
@@ -123,12 +151,28 @@ mod tests {
         Input::Message(Box::new(RaftMessage { region_id, message, ..RaftMessage::default() }))
     }
 
-    fn released(backlog: &mut Backlog<()>, behind: bool) -> Vec<u64> {
+    /// Returns the regions of the inputs for one round. A write has the region 0.
+    fn released(backlog: &mut Backlog<()>, hold: Hold) -> Vec<u64> {
         let region = |input| match input {
             Input::Message(message) => message.region_id,
+            Input::Request(..) => 0,
             other => panic!("{other:?} was not added"),
         };
-        backlog.release(behind).map(region).collect()
+        let left = backlog.beyond_round();
+        std::iter::from_fn(|| backlog.release(hold, left)).map(region).collect()
+    }
+
+    #[test]
+    fn appends_pass_the_writes_that_wait_for_followers() {
+        let mut backlog = Backlog::new();
+        for region in [1, 2] {
+            let write = Request::Write(Box::default(), crate::callback::callback().0);
+            backlog.filter(Input::Request(write, std::time::Instant::now()));
+            backlog.filter(message(MessageType::MsgAppend, region, 10));
+        }
+        assert_eq!(released(&mut backlog, Hold::Writes), [1, 2]);
+        assert!(!backlog.has_next(Hold::Writes), "the loop must sleep now");
+        assert_eq!(released(&mut backlog, Hold::Nothing), [0, 0]);
     }
 
     #[test]
@@ -140,10 +184,10 @@ mod tests {
         for kind in [MessageType::MsgHeartbeat, MessageType::MsgRequestVote] {
             assert!(backlog.filter(message(kind, 1, 0)).is_some());
         }
-        assert!(released(&mut backlog, true).is_empty());
-        assert_eq!(released(&mut backlog, false), [1], "the repeated append is dropped");
-        assert_eq!(released(&mut backlog, false), [2, 3]);
-        assert!(backlog.is_empty());
+        assert!(released(&mut backlog, Hold::All).is_empty());
+        assert_eq!(released(&mut backlog, Hold::Nothing), [1], "the repeated append is dropped");
+        assert_eq!(released(&mut backlog, Hold::Nothing), [2, 3]);
+        assert!(!backlog.has_next(Hold::Nothing));
     }
 
     #[test]
@@ -156,18 +200,18 @@ mod tests {
         assert!(answer.try_take().is_none());
         backlog.expire(Duration::ZERO);
         assert!(matches!(answer.try_take(), Some(Some(Err(crate::Refusal::Region(_))))));
-        assert_eq!(released(&mut backlog, false), [1]);
+        assert_eq!(released(&mut backlog, Hold::Nothing), [1]);
     }
 
     #[test]
     fn a_full_backlog_drops_an_append_and_makes_room_for_a_write() {
         let mut backlog = Backlog::new();
         backlog.filter(message(MessageType::MsgAppend, 1, BACKLOG_BYTES - INPUT_BYTES));
-        assert!(released(&mut backlog, true).is_empty());
+        assert!(released(&mut backlog, Hold::All).is_empty());
         backlog.filter(message(MessageType::MsgAppend, 2, 0));
-        assert!(released(&mut backlog, true).is_empty());
+        assert!(released(&mut backlog, Hold::All).is_empty());
         let write = Request::Write(Box::default(), crate::callback::callback().0);
         backlog.filter(Input::Request(write, std::time::Instant::now()));
-        assert_eq!(released(&mut backlog, true), [1]);
+        assert_eq!(released(&mut backlog, Hold::All), [1]);
     }
 }

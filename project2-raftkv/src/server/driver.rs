@@ -8,7 +8,7 @@ use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
 
-use super::backlog::Backlog;
+use super::backlog::{Backlog, Hold};
 use super::inputs::Input;
 use super::uptime::uptime;
 use super::workers::Done;
@@ -52,6 +52,12 @@ pub trait Driven: Send + 'static {
 
     /// Returns true if the disk is saturated. The loop then delays inputs that add disk work.
     fn is_behind(&self) -> bool {
+        false
+    }
+
+    /// Returns true if the writes of this store's clients must wait, even if the disk is not
+    /// saturated. The loop still delivers the entries of other leaders.
+    fn holds_writes(&self) -> bool {
         false
     }
 
@@ -119,7 +125,7 @@ async fn run<D: Driven>(
         || Micros::try_from(uptime().saturating_sub(began).as_micros()).unwrap_or(Micros::MAX);
     let mut backlog = Backlog::new();
     loop {
-        let has_work = (!backlog.is_empty() && !driven.is_behind()) || driven.has_idle_work();
+        let has_work = backlog.has_next(hold(&driven)) || driven.has_idle_work();
         // Handle finished work first, because other work may wait for it.
         let mut goes_on = tokio::select! {
             biased;
@@ -142,17 +148,24 @@ async fn run<D: Driven>(
                 break;
             }
         }
-        let was_behind = driven.is_behind();
-        for input in backlog.release(was_behind) {
+        let left = backlog.beyond_round();
+        while let Some(input) = backlog.release(hold(&driven), left) {
             driven.input(input, now())?;
-            if !was_behind && driven.is_behind() {
-                break;
-            }
         }
         driven.round(now(), inputs.is_empty() && dones.is_empty())?;
         if !goes_on {
             return driven.close();
         }
+    }
+}
+
+fn hold(driven: &impl Driven) -> Hold {
+    if driven.is_behind() {
+        Hold::All
+    } else if driven.holds_writes() {
+        Hold::Writes
+    } else {
+        Hold::Nothing
     }
 }
 

@@ -154,9 +154,11 @@ fn shrink_if_it_fits(
     Ok(fits)
 }
 
-/// Returns the free space on a file's disk, if the system reports it.
+/// Returns the free space on a file's disk, if the system reports it. Some file systems report a
+/// size of 0 instead.
 fn free_bytes(file: &Path) -> Option<u64> {
-    fs4::available_space(file).ok()
+    let disk = fs4::statvfs(file).ok()?;
+    (disk.total_space() > 0).then(|| disk.available_space())
 }
 
 #[test]
@@ -176,4 +178,10 @@ fn a_copy_that_cannot_fit_is_not_begun() {
 fn the_free_space_of_a_files_disk_is_known() {
     let file = tempfile::NamedTempFile::new().unwrap();
     assert!(free_bytes(file.path()).is_some_and(|free| free > 0));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_disk_without_a_size_does_not_count_as_full() {
+    assert_eq!(free_bytes(Path::new("/proc")), None);
 }

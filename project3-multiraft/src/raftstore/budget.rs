@@ -17,6 +17,8 @@
 use raftkv::peer::GcLimits;
 
 use super::MultiStore;
+#[cfg(feature = "server")]
+use super::Replica;
 use crate::membership::MembershipNode;
 
 /// Ticks between two checks of the logs. All truncations of one check can share a sync.
@@ -91,13 +93,23 @@ impl<N: MembershipNode> MultiStore<N> {
             || !self.writes.unsynced.is_empty()
     }
 
-    /// Returns true if all entries are applied, and their data is durable.
+    /// Returns true if all entries are applied and their data is durable, except for the entries
+    /// that may still wait for another follower.
     #[cfg(feature = "server")]
     pub(super) fn is_synced(&self) -> bool {
-        !self.is_writing_data()
-            && self.replicas.values().all(|replica| {
-                replica.apply.state().applied_index >= replica.peer.status().last_index
-            })
+        let is_applied = |replica: &Replica<N>| {
+            let (applied, status) = (replica.apply.state().applied_index, replica.peer.status());
+            applied >= status.last_index
+                || (applied >= status.committed && !needs_only_its_leader(replica))
+        };
+        !self.is_writing_data() && self.replicas.values().all(is_applied)
+    }
+
+    /// Returns true if this store leads a region whose last entry is not committed yet.
+    #[cfg(feature = "server")]
+    pub(super) fn awaits_followers(&self) -> bool {
+        let mut all = self.replicas.values().map(|replica| replica.peer.status());
+        all.any(|status| status.is_leader() && status.committed < status.last_index)
     }
 
     /// Gives each region that has cached entries an equal share.
@@ -145,4 +157,16 @@ impl<N: MembershipNode> MultiStore<N> {
             self.truncate_log(region, limits);
         }
     }
+}
+
+/// Returns true for a follower whose last entry will be committed without any other follower: it
+/// came from the current leader, and the two are a majority.
+#[cfg(feature = "server")]
+fn needs_only_its_leader<N: MembershipNode>(replica: &Replica<N>) -> bool {
+    let (status, peers) = (replica.peer.status(), &replica.region().peers);
+    let all_vote = peers.iter().all(|peer| peer.role() == proto::metapb::PeerRole::Voter);
+    let last_term = replica.peer.node().storage().term_of(status.last_index);
+    // The storage lacks an entry that has only just arrived.
+    let is_current = last_term.ok().is_none_or(|term| term == status.term);
+    !status.is_leader() && all_vote && peers.len() <= 3 && is_current
 }

@@ -44,6 +44,7 @@ pub(super) fn overfilled(
         let sizes = arriving.iter().filter_map(|id| regions.get(*id)).map(|region| region.size);
         let needed = sizes.fold(0, u64::saturating_add).saturating_mul(DISK_BYTES_PER_BYTE);
         let room = stats.available.saturating_sub(stats.reserve.saturating_mul(reserves));
+        // A disk of unknown size counts as large enough, as it does for its store.
         stats.capacity > 0 && room < needed
     };
     proposal.changes.iter().find_map(|change| match change {

@@ -10,6 +10,7 @@ use raftkv::log_store::LogStore;
 use raftkv::peer::Micros;
 use raftkv::pipeline::Action;
 use raftkv::server::{self, Done, Driven, Executor, Input, TIMEOUT, Transport};
+use raftkv::storage::Shortage;
 use raftkv::store::Request;
 use raftkv::{Error, Result};
 use standalone::engine::{Durability, Engine};
@@ -17,7 +18,7 @@ use standalone::server::Stop;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::commits::Commits;
-use super::intake::Intake;
+use super::intake::{Intake, Progress};
 use super::links::Links;
 use super::neighbours::Stores;
 use super::pd_client::Reports;
@@ -59,7 +60,7 @@ pub(super) struct Counts {
     /// The snapshots that are being sent.
     pub(super) sending: usize,
     pub(super) is_stuck: bool,
-    pub(super) is_short_of_space: bool,
+    pub(super) level: Option<Shortage>,
     /// The reserve of disk space, in bytes.
     pub(super) reserve: u64,
     /// A region that is too large but has no key to split at.
@@ -159,19 +160,25 @@ impl Driver {
     /// Measures the disk, and decides whether waiting writes may go on; see [`Intake`].
     fn tick_space(&mut self) {
         self.space.check(self.store.peers().map(|(_, peer)| peer.log_bytes()).sum());
-        let is_short = self.space.level.is_some();
-        let is_scanning = is_short && self.store.is_scanning();
+        let room = self.space.room;
+        let is_scanning = room.is_tight && self.store.is_scanning();
         let has_reader = is_scanning || self.space.is_counting();
         if std::mem::replace(&mut self.had_reader, has_reader) && !has_reader {
             self.store.sync_again();
         }
-        if is_short {
-            self.store.save_space(self.space.log_budget());
+        if !room.is_tight {
+            self.intake.tick(room, Progress::DONE);
+            return;
         }
-        // Writes wait for a whole scan, but not for a whole count, which reads all regions.
-        let is_busy = is_scanning || self.store.is_writing_data();
-        self.intake.tick(&self.space, is_busy, || !has_reader && self.store.is_synced());
-        if is_short && self.intake.must_wait(&self.space) {
+        self.store.save_space(self.space.log_budget());
+        let progress = Progress {
+            // Writes wait for a whole scan, but not for a whole count, which reads all regions.
+            is_busy: is_scanning || self.store.is_writing_data(),
+            is_synced: !has_reader && self.store.is_synced(),
+            awaits_followers: self.store.awaits_followers(),
+        };
+        self.intake.tick(room, progress);
+        if self.intake.holds_writes() {
             self.store.postpone_patrol();
         }
     }
@@ -182,10 +189,12 @@ impl Driver {
         let snapshots = self.metrics.snapshots.with_label_values(&["sending"]);
         snapshots.set(i64::try_from(sending).unwrap_or(i64::MAX));
         let mut counts = Counts { waiting, sending, is_stuck, duties, ..Counts::default() };
-        counts.is_short_of_space = self.space.level.is_some();
+        counts.level = self.space.room.level;
         counts.reserve = self.space.reserve;
-        self.metrics.short.set(counts.is_short_of_space.into());
-        self.metrics.size.with_label_values(&["available"]).set(self.space.available.cast_signed());
+        self.metrics.short.set(counts.level.is_some().into());
+        if let Some(available) = self.space.available {
+            self.metrics.size.with_label_values(&["available"]).set(available.cast_signed());
+        }
         counts.unsplittable = self.store.unsplittable();
         for (region, peer) in self.store.peers() {
             counts.regions += 1;
@@ -272,12 +281,12 @@ impl Driven for Driver {
         match input {
             Input::Tick => self.tick(now)?,
             Input::Message(message) => {
-                if self.intake.admits(&message, &self.space) {
+                if self.intake.admits(&message) {
                     self.store.message(*message)?;
                 }
             }
             Input::Part(message, part, _room) => {
-                if self.intake.admits_part(&message, &self.space) {
+                if self.intake.admits_part(&message) {
                     self.store.snapshot_part(*message, &part)?;
                 }
             }
@@ -289,7 +298,7 @@ impl Driven for Driver {
                 self.metrics.propose.observe(since.elapsed().as_secs_f64());
                 let (kind, region) = about(&request);
                 if let Request::Write(write, _) = &request {
-                    self.intake.count(&write.requests, &self.space);
+                    self.intake.propose(write);
                 }
                 self.expects_reader |= depends_on_read(&request);
                 self.metrics.proposals.with_label_values(&[kind]).inc();
@@ -346,7 +355,11 @@ impl Driven for Driver {
     }
 
     fn is_behind(&self) -> bool {
-        self.store.is_behind() || self.executor.is_behind() || self.intake.must_wait(&self.space)
+        self.store.is_behind() || self.executor.is_behind() || self.intake.holds_entries()
+    }
+
+    fn holds_writes(&self) -> bool {
+        self.intake.holds_writes()
     }
 
     fn is_stuck(&self) -> bool {

@@ -6,10 +6,24 @@
 //! A reader keeps the old pages through a sync. So the writes also wait for the store's own scans,
 //! and for one more sync after them.
 //!
+//! Back pressure must not hold the message that would release it (R11). Suppose that three stores
+//! each accept a large write, and then let everything wait until it is applied. Each write needs a
+//! follower, and each follower is one of the waiting stores. So there are two sums:
+//!
+//! | accepted writes | end when | meanwhile hold back |
+//! |---|---|---|
+//! | this store's proposals, until they are committed | a follower has them | its clients' writes |
+//! | all others | this store's disk has them | also the entries of other leaders |
+//!
+//! With three copies, a follower and its leader are a majority, so the follower can wait until an
+//! entry is applied. With more, it would wait for another follower. So it waits only for committed
+//! entries, and may accept a further batch in each tick until it learns of the commit.
+//!
 //! A leader with space accepts writes that a follower cannot store. The follower must neither skip
 //! an entry nor acknowledge one that it lacks. But Raft allows any message to be lost. So a full
 //! follower drops the message, falls behind like a store that is down, and catches up when it has
-//! space again.
+//! space again. That space must come from outside: a delete is in the log behind the entries that
+//! did not fit, so it does not reach this follower.
 //!
 //! It then ignores that leader for a while. Otherwise, each answer to a heartbeat would bring the
 //! same entries again. If most members are full, they now elect one of themselves. That leader
@@ -25,10 +39,11 @@ use raftkv::snapshot::label;
 use raftkv::storage::{Shortage, removed_locks};
 use raftkv::{RegionId, StoreId, cmd};
 
-use super::space::Space;
-
 /// The space that a write may take for each of its keys, in bytes.
 const PAGE_BYTES: u64 = 4 << 10;
+
+/// The bytes of a write are stored twice: in the log, and in the data.
+const COPIES: u64 = 2;
 
 /// The space that accepted writes may take even on a full disk, in bytes.
 const LEAST_PENDING: u64 = 256 << 10;
@@ -46,11 +61,45 @@ const SNAPSHOT_FACTOR: u64 = 4;
 /// Ticks after its last part for which a snapshot keeps its claim, while it is installed.
 const CLAIM_TICKS: u64 = 40;
 
+/// The space on a store's disk, as it was last measured.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Room {
+    pub(super) level: Option<Shortage>,
+    /// True if a burst could use up the disk, so that the pages of writes must be counted. That can
+    /// be so without a level, because the operator may have chosen a small reserve.
+    pub(super) is_tight: bool,
+    /// The bytes that the disk has left above the margin.
+    pub(super) bytes: u64,
+    /// The size of the free pages that count as space, in bytes.
+    pub(super) reusable: u64,
+}
+
+/// How far a store has come with its accepted writes.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Progress {
+    /// True if the disk is working on them.
+    pub(super) is_busy: bool,
+    /// True if they are in the data's file and their old pages are free, except for those that may
+    /// still wait for another follower.
+    pub(super) is_synced: bool,
+    /// True if a proposal of this store is not committed yet.
+    pub(super) awaits_followers: bool,
+}
+
+impl Progress {
+    /// The progress of a store that has nothing to wait for.
+    pub(super) const DONE: Progress =
+        Progress { is_busy: false, is_synced: true, awaits_followers: false };
+}
+
 /// The writes that a store has accepted, but may not have on its disk yet.
 #[derive(Default)]
 pub(super) struct Intake {
     ticks: u64,
-    /// The space that these writes may take, in bytes.
+    room: Room,
+    /// The space that this store's uncommitted proposals may take, in bytes.
+    proposed: u64,
+    /// The space that all other writes may take, in bytes.
     pending: u64,
     /// The last tick at which writes did not have to wait, or waited for the disk.
     last_open: u64,
@@ -64,14 +113,24 @@ pub(super) struct Intake {
 }
 
 impl Intake {
-    /// Handles a tick. `is_synced` returns true if all accepted writes are in the data's file, and
-    /// their old pages are free.
-    pub(super) fn tick(&mut self, space: &Space, is_busy: bool, is_synced: impl FnOnce() -> bool) {
+    pub(super) fn new(room: Room) -> Self {
+        Intake { room, ..Intake::default() }
+    }
+
+    /// Handles a tick, with a new measurement of the disk.
+    pub(super) fn tick(&mut self, room: Room, progress: Progress) {
         self.ticks += 1;
-        if space.level.is_none() || is_synced() || self.ticks - self.last_open >= SYNC_TICKS {
+        self.room = room;
+        let has_given_up = self.ticks - self.last_open >= SYNC_TICKS;
+        if !progress.awaits_followers || has_given_up {
+            self.pending = self.pending.saturating_add(std::mem::take(&mut self.proposed));
+        }
+        if progress.is_synced || has_given_up {
             self.pending = 0;
         }
-        if is_busy || !self.must_wait(space) {
+        // Other leaders can keep the disk busy forever, unless their entries wait, too.
+        let waits_for_disk = progress.is_busy && self.holds_entries();
+        if waits_for_disk || !self.holds_writes() {
             self.last_open = self.ticks;
         }
         self.claims.retain(|_, (_, last)| self.ticks - *last < CLAIM_TICKS);
@@ -81,26 +140,39 @@ impl Intake {
         }
     }
 
-    /// Returns true if further writes and entries must wait.
-    pub(super) fn must_wait(&self, space: &Space) -> bool {
-        self.pending > LEAST_PENDING.max(space.room() / 4)
+    /// Returns true if the writes of this store's clients must wait.
+    pub(super) fn holds_writes(&self) -> bool {
+        self.pending.saturating_add(self.proposed) > self.limit()
     }
 
-    /// Counts the pages that an accepted write may copy. A store with its reserve has room for
-    /// them.
-    pub(super) fn count(&mut self, requests: &[Request], space: &Space) {
-        if space.level.is_some() {
-            let has_range = requests.iter().any(|request| request.delete_range.is_some());
-            let pages = PAGE_BYTES * requests.len() as u64;
-            self.pending =
-                self.pending.saturating_add(if has_range { space.room() } else { pages });
+    /// Returns true if the entries of other leaders must wait, too.
+    pub(super) fn holds_entries(&self) -> bool {
+        self.pending > self.limit()
+    }
+
+    /// Returns the space that accepted writes may take before further ones wait, in bytes.
+    fn limit(&self) -> u64 {
+        LEAST_PENDING.max(self.room.bytes / 4)
+    }
+
+    /// Counts a client's write that this store is about to propose.
+    pub(super) fn propose(&mut self, write: &RaftCmdRequest) {
+        if self.room.is_tight {
+            let bytes = COPIES * write.encoded_len() as u64 + self.page_bytes(&write.requests);
+            self.proposed = self.proposed.saturating_add(bytes);
         }
     }
 
-    /// Returns false if a message must be dropped.
-    pub(super) fn admits(&mut self, message: &RaftMessage, space: &Space) -> bool {
+    /// Returns the size of the pages that a write may copy.
+    fn page_bytes(&self, requests: &[Request]) -> u64 {
+        let has_range = requests.iter().any(|request| request.delete_range.is_some());
+        if has_range { self.room.bytes } else { PAGE_BYTES * requests.len() as u64 }
+    }
+
+    /// Counts the entries of a message. Returns false if the message must be dropped.
+    pub(super) fn admits(&mut self, message: &RaftMessage) -> bool {
         let entries = message.message.as_ref().map_or(&[][..], |message| &message.entries);
-        if space.level == Some(Shortage::Full) {
+        if self.room.level == Some(Shortage::Full) {
             let sender = (message.region_id, message.from_peer.map_or(0, |from| from.store_id));
             if self.ignored.contains(&sender) || !entries.iter().all(passes_when_full) {
                 self.ignored.insert(sender);
@@ -108,11 +180,11 @@ impl Intake {
             }
         }
         for entry in entries {
-            self.pending = self.pending.saturating_add(2 * entry.data.len() as u64);
-            if space.level.is_some()
+            self.pending = self.pending.saturating_add(COPIES * entry.data.len() as u64);
+            if self.room.is_tight
                 && let Ok(command) = RaftCmdRequest::decode(entry.data.clone())
             {
-                self.count(&command.requests, space);
+                self.pending = self.pending.saturating_add(self.page_bytes(&command.requests));
             }
         }
         true
@@ -120,15 +192,15 @@ impl Intake {
 
     /// Returns false if a part of the snapshot in this message must be dropped. Its sender tries
     /// again, with longer and longer pauses.
-    pub(super) fn admits_part(&mut self, message: &RaftMessage, space: &Space) -> bool {
+    pub(super) fn admits_part(&mut self, message: &RaftMessage) -> bool {
         let snapshot = message.message.as_ref().and_then(|message| message.snapshot.as_ref());
         let Some((metadata, data)) = snapshot.and_then(label) else { return false };
         let (region, files) = (message.region_id, data.meta.unwrap_or_default().cf_files);
         let bytes = files.iter().map(|file| file.size).fold(0, u64::saturating_add);
         let (id, need) = ((region, metadata.index), bytes.saturating_mul(SNAPSHOT_FACTOR));
         let claimed = self.claims.values().map(|claim| claim.0).fold(need, u64::saturating_add);
-        let fits = self.claims.contains_key(&id) || claimed <= space.room() + space.reusable();
-        if fits && space.level != Some(Shortage::Full) {
+        let fits = self.claims.contains_key(&id) || claimed <= self.room.bytes + self.room.reusable;
+        if fits && self.room.level != Some(Shortage::Full) {
             self.claims.insert(id, (need, self.ticks));
             return true;
         }
@@ -147,3 +219,6 @@ fn passes_when_full(entry: &Entry) -> bool {
                 || cmd::batch(&command.requests).is_ok_and(|batch| removed_locks(&batch) > 0)
         })
 }
+
+#[cfg(test)]
+mod tests;

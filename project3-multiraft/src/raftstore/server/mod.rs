@@ -65,5 +65,5 @@ pub use driver::{Inputs, Order};
 pub use identity::reserve_id;
 pub use links::Links;
 pub use pd::{Pd, PdAnswer, PdError};
-pub use space::WAY_OUT;
+pub use space::{WAY_OUT, way_out_when_full};
 pub use start::{Clients, Handles, Served, StoreServer};

@@ -12,8 +12,8 @@ use proto::pdpb::{
     AskBatchSplitRequest, RegionHeartbeatRequest, ReportBatchSplitRequest, StoreHeartbeatRequest,
     StoreReport, StoreStats,
 };
-use raftcore::ByteCount;
 use raftkv::server::Input;
+use raftkv::storage::Shortage;
 use standalone::server::{Stop, task, with_causes};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::sync::{oneshot, watch};
@@ -24,6 +24,7 @@ use tonic::Status;
 use super::driver::{Counts, Inputs, Order};
 use super::identity::announce;
 use super::pd::{PAUSE, Pd, PdError};
+use super::space::Disk;
 use crate::raftstore::ToScheduler;
 
 /// The maximum number of reports that wait for the scheduler.
@@ -159,14 +160,16 @@ pub(super) async fn live(
         if silent_beats == BLOCKED_BEATS {
             tracing::error!("the store's loop is stuck, so other stores take over: check the disk");
         }
-        let Counts { regions, sending, is_stuck, is_short_of_space, reserve, unsplittable, .. } =
+        let Counts { regions, sending, is_stuck, level, reserve, unsplittable, .. } =
             *counts.borrow_and_update();
-        let (capacity, available) = space(&data);
+        // A capacity of 0 means that the size is unknown.
+        let Disk { capacity, available } = Disk::measure(&data).unwrap_or_default();
         let stats = StoreStats {
             store_id: store.id,
             capacity,
-            available,
-            is_short_of_space,
+            // The last margin belongs to the writes that the store has accepted already.
+            available: if level == Some(Shortage::Full) { 0 } else { available },
+            is_short_of_space: level.is_some(),
             reserve,
             used_size: used(&data),
             region_count: u32::try_from(regions).unwrap_or(u32::MAX),
@@ -219,19 +222,8 @@ async fn beat(pd: &Pd, store: &Store, stats: StoreStats, inputs: &Inputs) -> Res
     Ok(())
 }
 
-/// Returns the disk's capacity and its free space, in bytes.
-fn space(data: &std::path::Path) -> (ByteCount, ByteCount) {
-    fs4::statvfs(data).map_or((0, 0), |disk| (disk.total_space(), disk.available_space()))
-}
-
 /// Returns the total size of the files in the store's folder, in bytes.
 fn used(data: &std::path::Path) -> u64 {
     let files = std::fs::read_dir(data.join("store")).into_iter().flatten().flatten();
     files.filter_map(|file| file.metadata().ok()).map(|about| about.len()).sum()
-}
-
-#[test]
-fn the_space_of_a_disk_is_measured() {
-    let (capacity, free) = space(&std::env::temp_dir());
-    assert!(0 < free && free < capacity, "{free} of {capacity} bytes are free");
 }

@@ -26,14 +26,18 @@
 //!
 //! The writes that go on must not grow the files either. So a short store syncs its data in every
 //! tick, lets large writes wait for that (`intake`), and truncates its logs early. At the floor, it
-//! no longer keeps a long log for a slow member.
+//! no longer keeps a long log for a slow member. A lower reserve admits more kinds of writes, but
+//! gives them no more room. So this pacing begins at the default reserve, or at a higher one.
 //!
 //! Deleting data frees pages inside `kv.redb`, but rarely makes the file shorter. Half of those pages
 //! count as space, because commits need some for their copies. They never stand for the last quarter
 //! of the reserve or for the margin, because the log cannot use them.
 //!
-//! Left out: the margin is an estimate. If accepted writes need more, the store still exits, and
-//! starts again with its `spare`.
+//! Some file systems report no size. Such a disk counts as large enough, as it does for the
+//! scheduler.
+//!
+//! Left out: the margin is an estimate, and a quota is invisible. If accepted writes need more
+//! space than there is, the store still exits, and starts again with its `spare`.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -45,6 +49,7 @@ use raftkv::storage::Shortage;
 use standalone::engine::Engine;
 
 use super::driver::Inputs;
+use super::intake::Room;
 use super::spare::Spare;
 
 /// The steps that give a store space again. Refusals and `tinykv ctl health` print them, and the
@@ -53,11 +58,23 @@ pub const WAY_OUT: &str = "add space or a store, or delete data. After deletes i
     run `tinykv ctl gc --life-time 0`. If deletes are still refused after that, restart the stores \
     with a lower --reserve-mib";
 
+/// Returns the steps for a store that takes no writes. They replace [`WAY_OUT`], because such a
+/// store takes no deletes either.
+pub fn way_out_when_full(store: u64) -> String {
+    format!(
+        "add space to that disk, because it has no room even for deletes. Or replace the store: \
+         start a new one, and run `tinykv ctl remove-store {store}`"
+    )
+}
+
+/// The stand-in for a disk of unknown size. It exceeds every real disk, but sums do not overflow.
+const ENDLESS: Disk = Disk { capacity: 1 << 62, available: 1 << 62 };
+
 /// The default reserve. A small disk keeps a quarter of its size instead.
 const RESERVE_BYTES: u64 = 256 << 20;
 
 /// The largest margin. A small disk keeps a sixteenth of its size instead.
-pub(super) const MARGIN_BYTES: u64 = 16 << 20;
+const MARGIN_BYTES: u64 = 16 << 20;
 
 /// The time for which a file's copy still counts as free after it has replaced the file. The old
 /// file takes space until its last reader is gone.
@@ -65,6 +82,21 @@ const LINGER: Duration = Duration::from_secs(2);
 
 /// The shortest pause between two counts of the free pages.
 const PAUSE: Duration = Duration::from_secs(2);
+
+/// The size of a disk and its free space, in bytes.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Disk {
+    pub(super) capacity: u64,
+    pub(super) available: u64,
+}
+
+impl Disk {
+    /// Measures the disk that holds a path. Returns `None` if its size is unknown.
+    pub(super) fn measure(path: &Path) -> Option<Disk> {
+        let disk = fs4::statvfs(path).ok().filter(|disk| disk.total_space() > 0)?;
+        Some(Disk { capacity: disk.total_space(), available: disk.available_space() })
+    }
+}
 
 /// The free space of a store.
 pub(super) struct Space {
@@ -80,13 +112,11 @@ pub(super) struct Space {
     counting: Option<JoinHandle<(u64, Instant)>>,
     /// The free space without the copy of a shrink, and the time until which it counts.
     without_copy: (u64, Instant),
-    /// The bytes that the file system has left.
-    pub(super) available: u64,
+    /// The bytes that the file system has left, if it tells.
+    pub(super) available: Option<u64>,
     /// The reserve for the disk's current size, in bytes.
     pub(super) reserve: u64,
-    /// The space that accepted writes may still need, in bytes.
-    margin: u64,
-    pub(super) level: Option<Shortage>,
+    pub(super) room: Room,
 }
 
 impl Space {
@@ -107,23 +137,12 @@ impl Space {
             counted,
             counting: None,
             without_copy: (0, Instant::now()),
-            available: 0,
+            available: None,
             reserve: 0,
-            margin: 0,
-            level: None,
+            room: Room::default(),
         };
         space.check(0);
         space
-    }
-
-    /// Returns the bytes that the disk has left above the margin.
-    pub(super) fn room(&self) -> u64 {
-        self.available.saturating_sub(self.margin)
-    }
-
-    /// Returns the size of the free pages that count as space, in bytes.
-    pub(super) fn reusable(&self) -> u64 {
-        self.counted.0 / 2
     }
 
     /// Returns true while a thread reads the file to count its free pages.
@@ -134,37 +153,42 @@ impl Space {
     /// Returns the size above which a short store's logs are truncated completely. That costs a
     /// slow member a snapshot, so it begins only at the floor.
     pub(super) fn log_budget(&self) -> u64 {
-        if self.level >= Some(Shortage::Floor) { self.reserve / 8 } else { u64::MAX }
+        if self.room.level >= Some(Shortage::Floor) { self.reserve / 8 } else { u64::MAX }
     }
 
     /// Measures the space, and tells the storage about a change. It does not wait for the disk.
     /// `log_bytes` is the size of the entries in all logs.
     pub(super) fn check(&mut self, log_bytes: u64) {
         let Some(path) = self.kv.path() else { return };
-        let Ok(disk) = fs4::statvfs(path) else { return };
-        self.available = disk.available_space();
-        self.reserve = self.wanted.unwrap_or(RESERVE_BYTES.min(disk.total_space() / 4));
+        let disk = Disk::measure(path);
+        self.available = disk.map(|disk| disk.available);
+        let Disk { capacity, available } = disk.unwrap_or(ENDLESS);
+        let default_reserve = RESERVE_BYTES.min(capacity / 4);
+        self.reserve = self.wanted.unwrap_or(default_reserve);
         // Entries may still have to go from the journal into the log's table, and into the data.
         let need = (1 << 20) + 2 * log_bytes + path.metadata().map_or(0, |file| file.len() / 8);
-        self.margin = need.min(MARGIN_BYTES).min(disk.total_space() / 16);
+        let margin = need.min(MARGIN_BYTES).min(capacity / 16);
         // A start may use one margin, and the store then needs another to take deletes.
-        self.spare.grow(2 * self.margin, self.available);
+        self.spare.grow(2 * margin, available);
         // A shrink returns its space soon, and ends early if the disk gets full.
         let copy_size = |name: &str| size_on_disk(&path.with_file_name(name));
         if let Some(copy) = copy_size("kv.copy").or_else(|| copy_size("raft.copy")) {
-            self.without_copy = (self.available + copy, Instant::now() + LINGER);
+            self.without_copy = (available + copy, Instant::now() + LINGER);
         } else if self.without_copy.1 <= Instant::now() {
             self.without_copy.0 = 0;
         }
-        let free = self.available.max(self.without_copy.0);
+        let free = available.max(self.without_copy.0);
         self.count_pages(free);
+        let reusable = self.counted.0 / 2;
         let limits = [
-            (Shortage::Full, self.available < self.margin),
-            (Shortage::Floor, free + self.reusable() < self.reserve / 2),
-            (Shortage::Short, free + self.reusable() < self.reserve),
+            (Shortage::Full, available < margin),
+            (Shortage::Floor, free + reusable < self.reserve / 2),
+            (Shortage::Short, free + reusable < self.reserve),
         ];
         let level = limits.into_iter().find_map(|(level, is_below)| is_below.then_some(level));
-        if level != std::mem::replace(&mut self.level, level) {
+        let is_tight = level.is_some() || available < default_reserve;
+        let room = Room { level, is_tight, bytes: available.saturating_sub(margin), reusable };
+        if level != std::mem::replace(&mut self.room, room).level {
             let why = level.map(|level| self.refusal(level));
             tracing::warn!("{}", why.as_deref().unwrap_or("the disk has enough space again"));
             self.storage.set_level(level.zip(why));
@@ -172,12 +196,12 @@ impl Space {
     }
 
     fn refusal(&self, level: Shortage) -> String {
-        let what = match level {
-            Shortage::Short => "no new values",
-            Shortage::Floor => "no new values or transactions",
-            _ => "no writes",
+        let (what, way_out) = match level {
+            Shortage::Short => ("no new values", WAY_OUT.into()),
+            Shortage::Floor => ("no new values or transactions", WAY_OUT.into()),
+            _ => ("no writes", way_out_when_full(self.store)),
         };
-        format!("the disk of store {} is almost full, so it takes {what}: {WAY_OUT}", self.store)
+        format!("the disk of store {} is almost full, so it takes {what}: {way_out}", self.store)
     }
 
     /// Keeps the count of the free pages current, while it can decide the level.
@@ -212,6 +236,12 @@ pub(super) fn size_on_disk(file: &Path) -> Option<u64> {
 /// Returns the bytes that the file has on the disk but does not use.
 fn free_pages(kv: &Engine) -> Option<u64> {
     Some(size_on_disk(kv.path()?)?.saturating_sub(kv.used_bytes().ok()?))
+}
+
+#[test]
+fn the_space_of_a_disk_is_measured() {
+    let disk = Disk::measure(&std::env::temp_dir()).unwrap();
+    assert!(0 < disk.available && disk.available < disk.capacity, "{disk:?}");
 }
 
 #[test]

@@ -1,15 +1,17 @@
 //! Keeps a spare file, so that a store starts again after another program has filled its disk.
 //!
 //! A start writes: it folds the journal into the log's table, applies the entries that were not
-//! synced, and saves a new stamp. So a start on a full disk first deletes the spare. A running
-//! store never does, because the other program may still be writing, and would take that space,
-//! too.
+//! synced, and saves a new stamp. So each start first deletes the spare. It does not ask whether
+//! the disk is full, because the answer would not show a quota. A running store never deletes the
+//! spare, because the other program may still be writing, and would take that space, too.
 //!
 //! The spare grows with the work that a start could have, so a store with little data has a small
-//! one. It takes at most a quarter of the free space. So a store that has used its spare has room
-//! to work, and a smaller spare for the next time.
+//! one. It takes at most a quarter of the free space. Under a quota, the deleted spare may be all
+//! the free space that there is. So for a minute, the new one takes at most a quarter of that. A
+//! store that has used its spare then has room to work, and a smaller spare for the next time.
 
 use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -17,7 +19,7 @@ use std::time::{Duration, Instant};
 /// The file's name in the data directory. Its content means nothing.
 const FILE: &str = "spare";
 
-/// The pause after the file could not grow.
+/// The time until the file may grow to its full size, after a start or a failed attempt.
 const PAUSE: Duration = Duration::from_secs(60);
 
 /// The spare file of a store.
@@ -27,21 +29,22 @@ pub(super) struct Spare {
     size: u64,
     /// Allocating may wait for the disk, so it has a thread. It returns the new size.
     growing: Option<JoinHandle<Option<u64>>>,
-    next_attempt: Instant,
+    /// The largest size for now, and the time at which this limit ends.
+    limit: (u64, Instant),
 }
 
 impl Spare {
-    /// Finds the spare in a locked data directory. Deletes it if the free space is less than its
-    /// size or than `least` bytes.
-    pub(super) fn open(data: &Path, least: u64) -> Spare {
+    /// Deletes the spare in a locked data directory, so that the start can use its space.
+    pub(super) fn release(data: &Path) -> Spare {
         let path = data.join(FILE);
-        let mut size = super::space::size_on_disk(&path).unwrap_or(0);
-        let is_needed = fs4::available_space(data).is_ok_and(|free| free < size.max(least));
-        if is_needed && fs::remove_file(&path).is_ok() {
-            tracing::warn!(bytes = size, "the disk is full: deleted the spare file to start");
-            size = 0;
+        let limit = super::space::size_on_disk(&path).filter(|&size| size > 0);
+        let limit = (limit.map_or(u64::MAX, |size| size / 4), Instant::now() + PAUSE);
+        if let Err(error) = fs::remove_file(&path)
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            tracing::warn!(%error, "cannot delete the spare file, so the start has less room");
         }
-        Spare { path, size, growing: None, next_attempt: Instant::now() }
+        Spare { path, size: 0, growing: None, limit }
     }
 
     /// Lets the file grow to about `wanted` bytes. It does not wait for the disk.
@@ -49,25 +52,31 @@ impl Spare {
         if let Some(thread) = self.growing.take_if(|thread| thread.is_finished()) {
             match thread.join() {
                 Ok(Some(size)) => self.size = size,
-                _ => self.next_attempt = Instant::now() + PAUSE,
+                _ => self.limit = (self.size, Instant::now() + PAUSE),
             }
             // `available` may be from before the file grew.
             return;
         }
-        let size = wanted.min((available + self.size) / 4);
-        let is_due = size > self.size + self.size / 8 && self.next_attempt <= Instant::now();
-        if is_due && self.growing.is_none() {
-            let path = self.path.clone();
-            let allocate = move || {
-                let file = File::options().write(true).create(true).truncate(false).open(path);
-                let done = file.and_then(|file| fs4::FileExt::allocate(&file, size));
+        let limit = if Instant::now() < self.limit.1 { self.limit.0 } else { u64::MAX };
+        let size = wanted.min(limit).min((available + self.size) / 4);
+        if size > self.size + self.size / 8 && self.growing.is_none() {
+            let (path, old_size) = (self.path.clone(), self.size);
+            let grow = move || {
+                let done = allocate(&path, old_size, size);
                 done.inspect_err(|error| tracing::warn!(%error, "cannot grow the spare file"))
                     .ok()?;
                 Some(size)
             };
-            self.growing = thread::Builder::new().name("spare".into()).spawn(allocate).ok();
+            self.growing = thread::Builder::new().name("spare".into()).spawn(grow).ok();
         }
     }
+}
+
+/// Lets a file grow on the disk, or leaves it at its old size.
+fn allocate(path: &Path, old_size: u64, size: u64) -> io::Result<()> {
+    let file = File::options().write(true).create(true).truncate(false).open(path)?;
+    // An attempt that fails at a quota may have taken all that was left of it.
+    fs4::FileExt::allocate(&file, size).or_else(|error| file.set_len(old_size).and(Err(error)))
 }
 
 /// Waits for the thread, so that nothing writes to the directory after it is unlocked.
@@ -75,4 +84,26 @@ impl Drop for Spare {
     fn drop(&mut self) {
         let _ = self.growing.take().map(JoinHandle::join);
     }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_start_gets_most_of_the_spare_for_a_minute_whatever_the_disk_reports() {
+    const WANTED: u64 = 4 << 20;
+    let dir = tempfile::tempdir().unwrap();
+    let size = || dir.path().join(FILE).metadata().map_or(0, |file| file.len());
+    let grow = |spare: &mut Spare| {
+        spare.grow(WANTED, 1 << 40);
+        spare.growing.take().unwrap().join().unwrap();
+    };
+    grow(&mut Spare::release(dir.path()));
+    assert_eq!(size(), WANTED, "a new store does not wait");
+
+    let mut spare = Spare::release(dir.path());
+    assert_eq!(size(), 0);
+    grow(&mut spare);
+    assert!((WANTED / 4..WANTED / 3).contains(&size()), "the spare has {} bytes", size());
+    spare.limit.1 = Instant::now();
+    grow(&mut spare);
+    assert_eq!(size(), WANTED);
 }

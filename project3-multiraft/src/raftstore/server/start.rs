@@ -29,7 +29,7 @@ use super::pd::{Pd, Retries};
 use super::pd_client::{Reports, live};
 use super::record::Record;
 use super::replace::{advise, advise_end, advise_start};
-use super::space::{MARGIN_BYTES, Space};
+use super::space::Space;
 use super::spare::Spare;
 use super::{leave, stamps, status};
 use crate::membership::Node;
@@ -112,7 +112,7 @@ impl StoreServer {
         let failed = |error| advise_start(&settings.data, error);
         let lost = |error| advise(&settings.data, error);
         let mut data = DataDir::open(&settings.data, &LAYOUT).map_err(|e| lost(e.into()))?;
-        let spare = Spare::open(data.path(), MARGIN_BYTES);
+        let spare = Spare::release(data.path());
         let advertised = options.advertise_addr.as_deref();
         // Only check the address for now. Opening large files takes many seconds, and clients would
         // wait at an open port instead of going to the new leaders.
@@ -183,7 +183,7 @@ impl StoreServer {
         let space = Space::new(id, kv.clone(), spare, storage.clone(), reserve);
         let (done, dones) = mpsc::unbounded_channel();
         let (counts, counted) = watch::channel(Counts {
-            is_short_of_space: space.level.is_some(),
+            level: space.room.level,
             reserve: space.reserve,
             ..Counts::default()
         });
@@ -198,8 +198,8 @@ impl StoreServer {
         let transport = Transport::new(neighbours.clone(), inputs.clone());
         let driver = Driver {
             store,
+            intake: Intake::new(space.room),
             space,
-            intake: Intake::default(),
             had_reader: false,
             executor: Driver::executor(kv, log, transport, done, &metrics, pd.is_raw_only())?,
             reports: Reports::new(pd.clone(), inputs.clone()),

@@ -12,6 +12,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use interop::binary;
 use interop::cluster::Cluster;
 use interop::pd::{Leader, Pd, endpoint};
 use interop::skip::skip;
@@ -23,14 +24,12 @@ use proto::kvrpcpb::{
 use proto::tikvpb::tikv_client::TikvClient;
 use tempfile::TempDir;
 
-use crate::cluster::sickness::ctl;
-
 pub const MIB: u64 = 1 << 20;
 
 /// The default reserve of these disks, in MiB.
 pub const RESERVE: u64 = 64;
 
-const MOUNT: &str = r#"mount -t tmpfs -o size=256m small "$0" && cd "$0" && echo ready && read _"#;
+const MOUNT: &str = r#"mount -t tmpfs -o "size=$1" small "$0" && cd "$0" && echo ready && read _"#;
 
 /// The result of a write. An error has the text of a refusal for lack of space.
 pub type Written = Result<(), String>;
@@ -41,10 +40,10 @@ struct Disk {
 }
 
 impl Disk {
-    fn mount() -> Option<Disk> {
+    fn mount(size: &str) -> Option<Disk> {
         let dir = TempDir::new().unwrap();
         let mut unshare = Command::new("unshare");
-        unshare.args(["-rm", "sh", "-c", MOUNT]).arg(dir.path());
+        unshare.args(["-rm", "sh", "-c", MOUNT]).arg(dir.path()).arg(size);
         let helper = unshare.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().ok()?;
         let mut disk = Disk { helper, _mount_point: dir };
         BufReader::new(disk.helper.stdout.take()?).lines().next()?.ok()?;
@@ -89,7 +88,13 @@ pub struct SmallDisks {
 impl SmallDisks {
     /// Starts a cluster in which each store has all data. Returns `None` if the test is skipped.
     pub async fn start(stores: usize, flags: &[&str]) -> Option<SmallDisks> {
-        let Some(disks) = (0..stores).map(|_| Disk::mount()).collect::<Option<Vec<_>>>() else {
+        Self::of_size("256m", stores, flags).await
+    }
+
+    /// Works like [`SmallDisks::start`], with another size. A disk of size 0 has no limit, and
+    /// reports neither a size nor free space.
+    pub async fn of_size(size: &str, stores: usize, flags: &[&str]) -> Option<SmallDisks> {
+        let Some(disks) = (0..stores).map(|_| Disk::mount(size)).collect::<Option<Vec<_>>>() else {
             skip("a small disk needs `unshare`, and the permission to create a user namespace");
             return None;
         };
@@ -117,6 +122,18 @@ impl SmallDisks {
         let mut other = File::options().create(true).append(true).open(other).unwrap();
         let piece = vec![0; 64 << 10];
         while self.free(store) > mib * MIB && other.write_all(&piece).is_ok() {}
+    }
+
+    /// Works like [`SmallDisks::leave`], and waits until the store has measured its disk.
+    pub async fn leave_and_wait(&self, store: usize, mib: u32) {
+        let has_measured = async || {
+            // The store may have freed some space since the last attempt.
+            self.leave(store, mib.into());
+            let metrics = self.cluster.measured(store)?;
+            let free = *metrics.get("tikv_store_size_bytes{type=\"available\"}")?;
+            (free > 0.0 && free <= f64::from(mib << 20)).then_some(())
+        };
+        until("a measurement", has_measured).await;
     }
 
     /// Removes that file.
@@ -147,7 +164,9 @@ impl SmallDisks {
     }
 
     pub fn ctl(&self, command: &str) -> String {
-        ctl(&self.cluster, command)
+        let words: Vec<_> = command.split(' ').collect();
+        let output = binary::ctl(&self.cluster.pd()[0], self.cluster.scheduler_pages(), &words);
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     }
 
     pub async fn leader(&self) -> Option<Leader> {

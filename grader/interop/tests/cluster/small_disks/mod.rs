@@ -71,14 +71,26 @@ async fn the_log_does_not_use_up_the_disk() {
 
 #[tokio::test]
 async fn scattered_deletes_do_not_use_up_the_disk() {
-    let Some(mut disks) = SmallDisks::start(1, &["--log-mib", "1"]).await else { return };
+    delete_scattered_keys("").await;
+}
+
+#[tokio::test]
+async fn a_lower_reserve_does_not_let_scattered_deletes_use_up_the_disk() {
+    delete_scattered_keys("reserve-mib = 7").await;
+}
+
+/// Restarts a store with this `config`, leaves it 30 MiB, and deletes keys on more pages than that.
+async fn delete_scattered_keys(config: &str) {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let flags = ["--log-mib", "1", "--config", file.path().to_str().unwrap()];
+    let Some(mut disks) = SmallDisks::start(1, &flags).await else { return };
     let all = keys(0..48_000, 0);
     for batch in all.chunks(1000) {
         disks.raw(batch, Some(&[7; 900])).await.unwrap();
     }
+    std::fs::write(&file, config).unwrap();
     disks.restart(0);
-    disks.leave(0, 30);
-    disks.logs(0, "or transactions").await;
+    disks.leave_and_wait(0, 30).await;
     for first in 0..2 {
         // Each of these keys is on another page.
         let scattered: Vec<_> = all[first..].iter().step_by(4).cloned().collect();
@@ -128,6 +140,49 @@ async fn a_full_follower_falls_behind_and_catches_up_later() {
     disks.cluster.kill(0);
     until("a put", async || disks.raw(&keys(640..641, 0), Some(b"v")).await.ok()).await;
     assert!(disks.raw_get(&keys(639..640, 0)[0]).await == Some(value));
+}
+
+#[tokio::test]
+async fn health_names_a_full_majority_and_replacing_those_stores_helps() {
+    let Some(mut disks) = SmallDisks::start(3, &[]).await else { return };
+    let key = keys(0..1, 0);
+    disks.raw(&key, Some(b"old")).await.unwrap();
+    for store in [1, 2] {
+        disks.leave(store, 1);
+        disks.logs(store, "takes no writes").await;
+    }
+    // The leader has space, so only its followers can stop the writes.
+    let health = until("health to name both stores", async || {
+        let health = disks.ctl("health");
+        let is_settled = health.matches("takes no writes: add space").count() == 2
+            && !health.contains("whose leader");
+        (is_settled && health.contains("some take no writes")).then_some(health)
+    })
+    .await;
+    assert!(!health.contains("delete data"), "a full store takes no deletes: {health}");
+
+    for advice in health.lines().filter(|line| line.contains("takes no writes: add space")) {
+        let command = advice.split('`').nth(1).and_then(|words| words.strip_prefix("tinykv ctl "));
+        let command = command.expect("the advice names a command");
+        disks.cluster.add();
+        assert!(disks.ctl(command).contains("is being removed"), "{command} has failed");
+    }
+    until("health", async || disks.ctl("health").contains("healthy").then_some(())).await;
+    assert_eq!(disks.raw_get(&key[0]).await.as_deref(), Some(&b"old"[..]));
+    disks.raw(&key, Some(b"new")).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_disk_of_unknown_size_counts_as_large_enough() {
+    let Some(mut disks) = SmallDisks::of_size("0", 3, &["--reserve-mib", "64"]).await else {
+        return;
+    };
+    disks.raw(&keys(0..1, 0), Some(b"v")).await.unwrap();
+    let health = until("health", async || {
+        Some(disks.ctl("health")).filter(|health| health.contains("healthy"))
+    });
+    assert!(!health.await.contains("left on its disk"));
+    disks.assert_running();
 }
 
 #[tokio::test]

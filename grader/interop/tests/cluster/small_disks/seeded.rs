@@ -81,7 +81,11 @@ async fn no_acknowledged_write_is_lost_at_the_limit_and_the_way_out_works() {
         let (kind, batch) = (*rng.pick(&[Kind::Raw, Kind::Txn]), *rng.pick(&batches));
         let value = rng.chance(80).then(|| rng.bytes(100).repeat(1 + rng.below(400)));
         if let Err(refusal) = run.write(kind, batch, value.as_deref()).await {
-            (refusals, advice) = (refusals + 1, refusal);
+            refusals += 1;
+            // A store may be full until its log is truncated. Its advice then names no deletes.
+            if !refusal.contains("takes no writes") {
+                advice = refusal;
+            }
             if refusals % 25 == 0 {
                 run.disks.restart(rng.below(3));
             }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use multiraft::raftstore::server::WAY_OUT;
+use multiraft::raftstore::server::{WAY_OUT, way_out_when_full};
 use proto::health::HealthCheckRequest;
 use proto::health::health_client::HealthClient;
 use proto::kvrpcpb::{RawGetRequest, RawScanRequest};
@@ -66,12 +66,22 @@ enum Condition {
 struct Observed {
     store: Store,
     condition: Condition,
-    is_short_of_space: bool,
+    /// The free space in bytes, if the store is short of it.
+    space_left: Option<u64>,
 }
 
 impl Observed {
     fn works(&self) -> bool {
         self.condition == Condition::Works
+    }
+
+    fn is_short_of_space(&self) -> bool {
+        self.space_left.is_some()
+    }
+
+    /// Returns true if the store takes no writes, not even as a follower. It then reports no space.
+    fn is_full(&self) -> bool {
+        self.space_left == Some(0)
     }
 
     /// Returns true if the store runs and is not being removed.
@@ -113,16 +123,15 @@ impl Session {
         let regions = self.client.pd().known_regions().await?;
         let replicas = self.client.pd().replicas().await?;
         let mut warnings: Vec<String> = stores.iter().filter_map(warning).collect();
-        for Observed { store, .. } in stores.iter().filter(|seen| seen.works()) {
-            let stats = self.client.pd().stats(store.id).await?;
-            let (id, mib) = (store.id, stats.available >> 20);
-            warnings.extend(stats.is_short_of_space.then(|| format!(
-                "store {id} has only {mib} MiB left on its disk, and takes no new values: {WAY_OUT}"
-            )));
-        }
+        warnings.extend(stores.iter().filter(|seen| seen.works()).filter_map(space_warning));
         let refusing = refusing_writes(&regions, &stores);
         warnings.extend(list("regions whose leader takes no new values", &refusing));
         let short = self.lacking_copies(&regions, &stores, replicas).await?;
+        let blocked = without_majority(&regions, &stores, &short);
+        warnings.extend(list(
+            "regions that take no writes, because too few copies have space",
+            &blocked,
+        ));
         warnings
             .extend(list(&format!("regions with fewer than {replicas} working copies"), &short));
         warnings.extend(shortage(&stores, replicas));
@@ -143,7 +152,8 @@ impl Session {
             return Err(format!("unavailable: {next}").into());
         }
         if !warnings.is_empty() {
-            let how = if refusing.is_empty() { Degraded::Serves } else { Degraded::RefusesWrites };
+            let takes_writes = refusing.is_empty() && blocked.is_empty();
+            let how = if takes_writes { Degraded::Serves } else { Degraded::RefusesWrites };
             return Err(how.into());
         }
         let up = stores.iter().filter(|store| store.works()).count();
@@ -182,7 +192,8 @@ impl Session {
         let mut lines = Vec::new();
         for seen in stores.iter().filter(|seen| seen.works()) {
             let stats = self.client.pd().stats(seen.store.id).await?;
-            if !stats.is_short_of_space && stats.available / 2 < stats.reserve {
+            let is_near_reserve = stats.capacity > 0 && stats.available / 2 < stats.reserve;
+            if is_near_reserve && !stats.is_short_of_space {
                 let (id, left, reserve) =
                     (seen.store.id, stats.available >> 20, stats.reserve >> 20);
                 lines.push(format!(
@@ -262,14 +273,14 @@ impl Session {
     /// Calls all stores that are not removed.
     async fn observe(&self) -> Result<Vec<Observed>, AnyError> {
         let calls = self.client.pd().stores().await?.into_iter().map(async |store| {
-            let (condition, is_short_of_space) = if let Err(why) = self.call(&store).await {
-                (Condition::Silent(why), false)
+            let (condition, space_left) = if let Err(why) = self.call(&store).await {
+                (Condition::Silent(why), None)
             } else {
                 let stats = self.client.pd().stats(store.id).await?;
                 let condition = if stats.is_busy { Condition::Stuck } else { Condition::Works };
-                (condition, stats.is_short_of_space)
+                (condition, stats.is_short_of_space.then_some(stats.available))
             };
-            Ok(Observed { store, condition, is_short_of_space })
+            Ok(Observed { store, condition, space_left })
         });
         join_all(calls).await.into_iter().collect()
     }
@@ -350,10 +361,47 @@ fn copies(region: &pdpb::Region, stores: &[Observed]) -> usize {
 
 /// Returns the regions with keys whose leader is short of space.
 fn refusing_writes(regions: &[pdpb::Region], stores: &[Observed]) -> Vec<u64> {
-    let is_short = |id| stores.iter().any(|seen| seen.store.id == id && seen.is_short_of_space);
+    let is_short = |id| stores.iter().any(|seen| seen.store.id == id && seen.is_short_of_space());
     let led = regions.iter().filter(|found| found.leader.is_some_and(|it| is_short(it.store_id)));
     let led = led.filter_map(|found| found.region.as_ref());
     led.filter(|region| region.start_key[..] != TAIL_START[..]).map(|region| region.id).collect()
+}
+
+/// Returns the regions with keys in which a lack of space leaves no majority that can store an
+/// entry. `lacking` has the regions whose pending peers are really behind.
+fn without_majority(regions: &[pdpb::Region], stores: &[Observed], lacking: &[u64]) -> Vec<u64> {
+    let is_blocked = |found: &pdpb::Region, region: &Region| {
+        let (mut voters, mut able, mut lacks_space) = (0, 0, false);
+        for peer in region.peers.iter().filter(|peer| peer.role() != PeerRole::Learner) {
+            voters += 1;
+            let is_its_store = |seen: &&Observed| seen.store.id == peer.store_id && seen.works();
+            let Some(store) = stores.iter().find(is_its_store) else { continue };
+            // A short store may have no room for the snapshot that it needs.
+            let is_behind = lacking.contains(&region.id) && found.pending_peers.contains(peer);
+            if store.is_full() || (store.is_short_of_space() && is_behind) {
+                lacks_space = true;
+            } else {
+                able += 1;
+            }
+        }
+        lacks_space && 2 * able <= voters
+    };
+    let all = regions.iter().filter_map(|found| Some((found, found.region.as_ref()?)));
+    let with_keys = all.filter(|(_, region)| region.start_key[..] != TAIL_START[..]);
+    with_keys.filter(|(found, region)| is_blocked(found, region)).map(|(_, r)| r.id).collect()
+}
+
+/// Returns a line for a store that is short of space.
+fn space_warning(seen: &Observed) -> Option<String> {
+    let (id, mib) = (seen.store.id, seen.space_left? >> 20);
+    Some(if seen.is_full() {
+        let way_out = way_out_when_full(id);
+        format!("store {id} has no space left on its disk, and takes no writes: {way_out}")
+    } else {
+        format!(
+            "store {id} has only {mib} MiB left on its disk, and takes no new values: {WAY_OUT}"
+        )
+    })
 }
 
 fn warning(Observed { store, condition, .. }: &Observed) -> Option<String> {

@@ -107,6 +107,7 @@ fn cluster_view(
 
 fn store_view(cluster: &Cluster, info: &StoreInfo, times: Times, told: Option<&Value>) -> Value {
     let regions = cluster.regions().on_store(info.id()).cloned().unwrap_or_default();
+    let measured = info.stats.as_ref().filter(|stats| stats.capacity > 0);
     json!({
         "id": info.id(),
         "address": info.store.address,
@@ -119,7 +120,7 @@ fn store_view(cluster: &Cluster, info: &StoreInfo, times: Times, told: Option<&V
         "size_mib": regions.size >> 20,
         "used_mib": info.stats.as_ref().map(|stats| stats.used_size >> 20),
         "short_of_space": info.stats.as_ref().is_some_and(|stats| stats.is_short_of_space),
-        "free_mib": info.stats.as_ref().map(|stats| stats.available >> 20),
+        "free_mib": measured.map(|stats| stats.available >> 20),
         "numbers": told,
     })
 }
