@@ -75,6 +75,7 @@ lint.python() {
 }
 lint.javascript() { # The tools find their packages only beside the sources, so they check a copy.
     cp -r grader/viewer/play "$logs/js"
+    cp project4-txn/src/bin/tinykv/dashboard/page/readback.js "$logs/js/dashboard-readback.js"
     cp .ci/eslint.config.mjs "$logs/js"
     cd "$logs/js" || return
     npm install --silent --no-audit --no-fund --prefix . "eslint@$ESLINT" "@eslint/js@$ESLINT" "typescript@$TYPESCRIPT"

@@ -1,5 +1,9 @@
 //! Tests `tinykv bench` with the real binary. The tests check the counts, not the speed.
 
+use std::process::Stdio;
+
+use interop::wait::block_until;
+
 use super::running::{Playground, tinykv};
 
 fn done(outcome: &serde_json::Value, operation: &str) -> u64 {
@@ -53,4 +57,41 @@ fn a_bank_keeps_its_money_and_a_wrong_sum_ends_it() {
     let robbed = bench.output().expect("it runs");
     let said = String::from_utf8_lossy(&robbed.stderr).into_owned();
     assert!(!robbed.status.success() && said.contains("the bank is wrong"), "{robbed:?}");
+}
+
+#[test]
+fn each_acknowledged_write_is_read_back() {
+    let playground = Playground::start();
+    // A check must continue in the next region.
+    playground.says(&["split", "ack000000020"]);
+    let mut keys = 0;
+    for _ in 0..2 {
+        let flags = ["read-back", "--count", "200", "--seconds", "60", "--clients", "4"];
+        let outcome = playground.bench(&flags);
+        let inserts = done(&outcome, "insert");
+        assert!(inserts > 100 && done(&outcome, "scan") > 0, "{outcome}");
+        assert_eq!(outcome["writes"]["acknowledged"], inserts, "{outcome}");
+        assert_eq!(outcome["writes"]["read_back"], inserts, "{outcome}");
+        keys += inserts;
+    }
+    let stored = playground.says(&["scan", "ack", "acl", "--limit", "1000"]);
+    assert_eq!(stored.lines().count() as u64, keys, "each write of each run has a new key");
+}
+
+#[test]
+fn a_write_that_disappears_after_its_first_check_ends_the_run() {
+    let playground = Playground::start();
+    let mut bench = playground.command("bench");
+    bench.args(["read-back", "--seconds", "90", "--clients", "2"]);
+    let bench = bench.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it runs");
+    // By the time of write 256, the checks have passed the first one several times.
+    block_until("256 writes", || playground.says(&["scan", "ack000000100", "acl"]).contains("ack"));
+    let first = playground.says(&["scan", "ack", "acl", "--limit", "1"]);
+    let key = first.split_whitespace().next().expect("a key");
+    playground.says(&["delete", key]);
+
+    let ended = bench.wait_with_output().expect("it ends");
+    let said = String::from_utf8_lossy(&ended.stderr);
+    let expected = format!("an acknowledged write is lost: the key {key} is missing");
+    assert!(!ended.status.success() && said.contains(&expected), "{ended:?}");
 }

@@ -62,6 +62,49 @@ fn a_store_is_killed_in_the_browser_and_the_strip_changes() {
     assert_eq!(focus, true);
 }
 
+/// Returns a JavaScript expression for a line of the read-back test.
+fn read_back_line(class: &str) -> String {
+    format!("document.querySelector('#read-back .{class}').textContent")
+}
+
+fn click_in_read_back(browser: &mut Browser, label: &str) {
+    let buttons = "[...document.querySelectorAll('#read-back button')]";
+    browser.eval(&format!("{buttons}.find(b => b.textContent === '{label}').click()"));
+}
+
+#[test]
+fn the_page_shows_the_pause_the_recovery_and_that_nothing_was_lost() {
+    let Some(program) = chromium() else {
+        return interop::skip::skip("there is no Chromium (Debian: apt-get install chromium)");
+    };
+    let mut browser = Browser::start(&program, 1280, 720);
+    let playground = Playground::start();
+    playground.wait_for_copies();
+    browser.open(&format!("http://{}/", playground.status));
+    browser.until("document.querySelectorAll('.store').length === 3");
+    let now = read_back_line("now");
+    let counts = read_back_line("counts");
+    click_in_read_back(&mut browser, "run");
+    browser.until(&format!("/, [1-9][0-9,]* read back/.test({counts})"));
+
+    // With two stores down, the pause lasts until the page has shown it.
+    let stores = browser.eval("[...document.querySelectorAll('.store')].map(s => s.dataset.key)");
+    let first = stores[0].as_str().expect("a store");
+    let second = stores[1].as_str().expect("a store");
+    playground.says(&["kill-store", first]);
+    playground.says(&["kill-store", second]);
+    browser.until(&format!("{now}.startsWith('Paused')"));
+    browser.until("document.querySelector('#read-back .bars .paused') !== null");
+    playground.says(&["start-store", second]);
+    browser.until(&format!("{now}.startsWith('Writing again')"));
+
+    click_in_read_back(&mut browser, "end");
+    browser.until(&format!("{now}.startsWith('Ended')"));
+    assert_eq!(browser.eval(&read_back_line("verdict")), "Nothing was lost.");
+    let all_read = format!(r"/^([0-9,]+) writes acknowledged, \1 read back/.test({counts})");
+    assert_eq!(browser.eval(&all_read), true, "{}", browser.eval(&counts));
+}
+
 #[test]
 fn only_the_page_itself_may_change_something() {
     let playground = Playground::start();

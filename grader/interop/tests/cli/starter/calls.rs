@@ -64,6 +64,8 @@ pub fn without_project_4(playground: &Playground) {
     playground.says(&["split", "m"]);
     assert_eq!(playground.says(&["get", "greeting"]), "hello\n");
     playground.bench(&["raw-a", "--keys", "10", "--count", "10"]);
+    let checked = playground.bench(&["read-back", "--count", "10"]);
+    assert!(checked["writes"]["read_back"].as_u64() > Some(0), "{checked}");
     let get = |path| format!("GET {path} HTTP/1.1\r\nHost: 127.0.0.1");
     has(&playground.http(&get("/gc")).1, &["\"interval_ms\":0", "needs stages 4A to 4C"]);
     let numbers = get("/dashboard/numbers");

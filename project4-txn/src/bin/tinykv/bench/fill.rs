@@ -64,7 +64,7 @@ impl Load {
     }
 
     /// Returns the maximum number of records in a request.
-    fn batch(&self) -> usize {
+    pub(super) fn batch(&self) -> usize {
         (BATCH.1 / (self.value_size as usize + 64)).clamp(1, BATCH.0)
     }
 

@@ -1,5 +1,5 @@
-//! `tinykv bench`: measures a cluster with the workloads of YCSB (Cooper et al., 2010) and with a
-//! bank.
+//! `tinykv bench`: measures a cluster with the workloads of YCSB (Cooper et al., 2010), and with two
+//! workloads that check their own results.
 //!
 //! A workload has two phases. The *load* phase writes all records. In the *run* phase, each client
 //! executes one operation after the other (a closed loop). So the number of clients is also the
@@ -15,6 +15,7 @@
 //! | E | 95% scan of 1 to 100 records, 5% insert | zipfian |
 //! | F | 50% read, 50% read-modify-write | zipfian |
 //! | bank | transfers between two accounts, 10% sums over all of them | uniform |
+//! | read-back | inserts, 10% scans that look for the acknowledged ones | each one in turn |
 //!
 //! `raw-a` to `raw-f` use the raw calls. `txn-a` to `txn-f` use one transaction per operation. In
 //! `raw-f`, another client may write between the read and the write, as in YCSB. In a transaction,
@@ -24,11 +25,13 @@
 //! - [`records`]: keys, values, and the choice of the next record.
 //! - [`mod@run`]: the clients and their statistics.
 //! - [`bank`]: accounts, transfers and sums. A wrong sum ends the run without a result.
+//! - [`read_back`]: new keys, and the check that none is lost. A lost one ends the run, too.
 //! - [`report`]: the progress line and the final table.
 
 mod bank;
 mod fill;
 mod operations;
+mod read_back;
 mod records;
 mod report;
 mod run;
@@ -44,16 +47,19 @@ use crate::client::Client;
 use crate::client::transaction::Protocol;
 use crate::show::say;
 
-pub use run::{Load, run};
+pub use run::{Load, Outcome, Progress, run};
 
 /// The default number of accounts.
 const ACCOUNTS: u64 = 1_000;
+
+/// The default size of a value, in bytes.
+const VALUE_SIZE: u32 = 100;
 
 /// The options of `tinykv bench`.
 #[derive(Debug, Clone, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub struct Args {
-    /// The workload: raw-a to raw-f, txn-a to txn-f, or bank
+    /// The workload: raw-a to raw-f, txn-a to txn-f, bank, or read-back
     workload: Workload,
 
     /// The PD address of any cluster that supports TiKV's protocol
@@ -81,7 +87,7 @@ pub struct Args {
     keys: Option<u64>,
 
     /// The size of a value, in bytes
-    #[arg(long, value_name = "BYTES", default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=1_048_576))]
+    #[arg(long, value_name = "BYTES", default_value_t = VALUE_SIZE, value_parser = clap::value_parser!(u32).range(0..=1_048_576))]
     value_size: u32,
 
     /// Use the records of an earlier run with the same number of records
@@ -114,6 +120,31 @@ pub enum Workload {
     Txn(Mix),
     /// Transfers between accounts.
     Bank,
+    /// Raw writes of new keys, which are all read back.
+    ReadBack,
+}
+
+impl Workload {
+    /// Checks that the stages are written that this workload's client needs.
+    ///
+    /// # Errors
+    /// A text that names the missing stage.
+    pub fn require_stages(self) -> Result<(), String> {
+        if self.has_transactions() { Part::Client.require() } else { Ok(()) }
+    }
+
+    fn has_transactions(self) -> bool {
+        matches!(self, Workload::Txn(_) | Workload::Bank)
+    }
+
+    /// Returns the initial number of records, if the user has asked for `wanted`.
+    fn records(self, wanted: Option<u64>) -> u64 {
+        match self {
+            Workload::Raw(_) | Workload::Txn(_) => wanted.unwrap_or(10_000),
+            Workload::Bank => wanted.unwrap_or(ACCOUNTS),
+            Workload::ReadBack => 0,
+        }
+    }
 }
 
 /// The workloads of YCSB.
@@ -144,9 +175,10 @@ impl FromStr for Workload {
             Some(("raw", letter)) => mix(letter).map(Workload::Raw),
             Some(("txn", letter)) => mix(letter).map(Workload::Txn),
             _ if text == "bank" => Some(Workload::Bank),
+            _ if text == "read-back" => Some(Workload::ReadBack),
             _ => None,
         };
-        found.ok_or_else(|| "it may be raw-a to raw-f, txn-a to txn-f, or bank".into())
+        found.ok_or_else(|| "it may be raw-a to raw-f, txn-a to txn-f, bank, or read-back".into())
     }
 }
 
@@ -161,19 +193,17 @@ impl Args {
 
     /// Returns the initial number of records.
     fn records(&self) -> u64 {
-        self.keys.unwrap_or(if self.workload == Workload::Bank { ACCOUNTS } else { 10_000 })
+        self.workload.records(self.keys)
     }
 }
 
 /// Loads the records, runs the workload, and prints the result.
 ///
 /// # Errors
-/// The workload needs stage 4D, the cluster cannot be reached, no operation succeeded, or the
-/// bank's total has changed.
+/// The workload needs stage 4D, the cluster cannot be reached, no operation succeeded, the bank's
+/// total has changed, or a write is lost.
 pub async fn command(args: Args) -> Result<(), AnyError> {
-    if !matches!(args.workload, Workload::Raw(_)) {
-        Part::Client.require()?;
-    }
+    args.workload.require_stages()?;
     let client = Arc::new(Client::connect(&args.pd, &args.security.read()?).await?.with_streams());
     if cfg!(debug_assertions) {
         eprintln!(
@@ -182,8 +212,8 @@ pub async fn command(args: Args) -> Result<(), AnyError> {
         );
     }
     let load = Arc::new(Load::new(client.clone(), &args));
-    if !args.skip_load {
-        let rows = args.records();
+    let rows = args.records();
+    if !args.skip_load && rows > 0 {
         report::tell(&format!("loading {rows} records"));
         load.fill(report::line).await?;
         report::end_of_line();
@@ -208,6 +238,7 @@ mod tests {
         assert_eq!("raw-a".parse(), Ok(Workload::Raw(Mix::A)));
         assert_eq!("txn-f".parse(), Ok(Workload::Txn(Mix::F)));
         assert_eq!("bank".parse(), Ok(Workload::Bank));
+        assert_eq!("read-back".parse(), Ok(Workload::ReadBack));
         for wrong in ["raw", "raw-g", "bank-a", "txn-", "RAW-A"] {
             let said = wrong.parse::<Workload>().expect_err(wrong);
             assert!(said.contains("raw-a to raw-f"), "{said}");

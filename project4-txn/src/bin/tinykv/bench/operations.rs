@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use proto::kvrpcpb::{RawGetRequest, RawPutRequest, RawScanRequest};
+use proto::kvrpcpb::{KvPair, RawGetRequest, RawPutRequest, RawScanRequest};
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 
@@ -20,11 +20,16 @@ impl Load {
         Txn::begin(self.client.clone(), self.protocol).await
     }
 
-    /// Executes one operation and returns its kind.
-    pub(super) async fn operation(&self, rng: &mut ChaCha8Rng) -> Result<Kind, OperationError> {
+    /// Executes one operation for this client, and returns its kind.
+    pub(super) async fn operation(
+        &self,
+        client: u32,
+        rng: &mut ChaCha8Rng,
+    ) -> Result<Kind, OperationError> {
         let mix = match self.workload {
             Workload::Raw(mix) | Workload::Txn(mix) => mix,
             Workload::Bank => return self.bank_operation(rng).await,
+            Workload::ReadBack => return self.read_back_operation(client, rng).await,
         };
         let dice = rng.random_range(0..100);
         let kind = match (mix, dice) {
@@ -49,7 +54,7 @@ impl Load {
 
     async fn raw(&self, kind: Kind, key: Vec<u8>, rng: &mut ChaCha8Rng) -> Result<(), String> {
         match kind {
-            Kind::Scan => self.raw_scan(key, rng.random_range(1..=SCAN)).await,
+            Kind::Scan => self.raw_scan(key, b"", rng.random_range(1..=SCAN)).await.map(drop),
             Kind::Update | Kind::Insert => {
                 raw_put(&self.client, key, value(rng, self.value_size)).await
             }
@@ -61,20 +66,29 @@ impl Load {
         }
     }
 
-    /// Scans region by region.
-    async fn raw_scan(&self, start: Vec<u8>, limit: u32) -> Result<(), String> {
+    /// Scans region by region. An empty `end` means no bound.
+    pub(super) async fn raw_scan(
+        &self,
+        start: Vec<u8>,
+        end: &[u8],
+        limit: u32,
+    ) -> Result<Vec<KvPair>, String> {
         let (mut from, mut left) = (start, limit);
+        let mut pairs = Vec::new();
         loop {
             let ask = RawScanRequest {
                 start_key: from.clone().into(),
+                end_key: end.to_vec().into(),
                 limit: left,
                 ..Default::default()
             };
             let answered = self.client.ask_region(&from, ask).await;
             let (answer, region) = answered.map_err(|e| e.to_string())?;
             left = left.saturating_sub(u32::try_from(answer.kvs.len()).unwrap_or(u32::MAX));
-            if left == 0 || region.end_key.is_empty() {
-                return Ok(());
+            pairs.extend(answer.kvs);
+            let ends_here = !end.is_empty() && end <= &region.end_key[..];
+            if left == 0 || ends_here || region.end_key.is_empty() {
+                return Ok(pairs);
             }
             from = region.end_key.to_vec();
         }
@@ -114,7 +128,7 @@ async fn raw_get(client: &Client, key: &[u8]) -> Result<(), String> {
     if answer.error.is_empty() { Ok(()) } else { Err(answer.error) }
 }
 
-async fn raw_put(client: &Client, key: Vec<u8>, value: Vec<u8>) -> Result<(), String> {
+pub(super) async fn raw_put(client: &Client, key: Vec<u8>, value: Vec<u8>) -> Result<(), String> {
     let ask = RawPutRequest { key: key.clone().into(), value: value.into(), ..Default::default() };
     let answer = client.ask(&key, ask).await.map_err(|e| e.to_string())?;
     if answer.error.is_empty() { Ok(()) } else { Err(answer.error) }

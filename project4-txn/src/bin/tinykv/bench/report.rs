@@ -6,6 +6,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use hdrhistogram::Histogram;
 use serde_json::{Value, json};
 
+use super::read_back::Summary;
 use super::run::{Outcome, Progress};
 use super::{Args, Workload};
 
@@ -40,17 +41,18 @@ pub(super) fn table(args: &Args, outcome: &Outcome) -> String {
     let mut text = String::new();
     end_of_line();
     let seconds = outcome.elapsed.as_secs_f64();
+    let data = match args.workload {
+        Workload::Bank => format!("{} accounts", args.records()),
+        Workload::ReadBack => format!("new records of {} bytes", args.value_size),
+        Workload::Raw(_) | Workload::Txn(_) => {
+            format!("{} records of {} bytes at the beginning", args.records(), args.value_size)
+        }
+    };
     let _ = writeln!(
         text,
-        "{}: {} clients, {seconds:.1} s, {} {}, times in ms\n",
+        "{}: {} clients, {seconds:.1} s, {data}, times in ms\n",
         name(args.workload),
         args.clients,
-        args.records(),
-        if args.workload == Workload::Bank {
-            "accounts".to_owned()
-        } else {
-            format!("records of {} bytes at the beginning", args.value_size)
-        },
     );
     let _ = writeln!(
         text,
@@ -67,10 +69,17 @@ pub(super) fn table(args: &Args, outcome: &Outcome) -> String {
     if let Some(why) = &outcome.first_error {
         let _ = write!(text, " (the first: {why})");
     }
-    if !matches!(args.workload, Workload::Raw(_)) {
+    if args.workload.has_transactions() {
         let _ = write!(text, ", conflicts {}", outcome.conflicts);
     }
     text.push('\n');
+    if let Some(Summary { acknowledged, read_back, unknown, .. }) = outcome.read_back {
+        let _ = writeln!(
+            text,
+            "nothing was lost: {acknowledged} writes acknowledged, {read_back} read back, \
+             {unknown} unknown"
+        );
+    }
     text
 }
 
@@ -103,7 +112,7 @@ pub(super) fn json(args: &Args, outcome: &Outcome) -> Value {
     };
     let operations: serde_json::Map<_, _> =
         outcome.times.iter().map(|(kind, times)| (kind.name().to_owned(), one(times))).collect();
-    json!({
+    let mut result = json!({
         "workload": name(args.workload),
         "clients": args.clients,
         "seconds": seconds,
@@ -117,7 +126,12 @@ pub(super) fn json(args: &Args, outcome: &Outcome) -> Value {
         "failed": outcome.failed,
         "first_error": outcome.first_error,
         "conflicts": outcome.conflicts,
-    })
+    });
+    if let Some(Summary { acknowledged, read_back, unknown, .. }) = outcome.read_back {
+        result["writes"] =
+            json!({ "acknowledged": acknowledged, "read_back": read_back, "unknown": unknown });
+    }
+    result
 }
 
 fn all(outcome: &Outcome) -> Histogram<u64> {
@@ -134,5 +148,6 @@ fn name(workload: Workload) -> String {
         Workload::Raw(mix) => format!("raw-{mix:?}").to_lowercase(),
         Workload::Txn(mix) => format!("txn-{mix:?}").to_lowercase(),
         Workload::Bank => "bank".into(),
+        Workload::ReadBack => "read-back".into(),
     }
 }

@@ -1,16 +1,18 @@
 //! The clients and their statistics.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
+use standalone::server::SystemClock;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
 
-use super::{ACCOUNTS, Args, Workload};
+use super::read_back::{Summary, Writes};
+use super::{Args, VALUE_SIZE, Workload};
 use crate::AnyError;
 use crate::client::Client;
 use crate::client::transaction::Protocol;
@@ -76,6 +78,10 @@ pub struct Load {
     /// The current number of records, including inserts that are still running.
     pub(super) rows: AtomicU64,
     pub(super) conflicts: AtomicU64,
+    /// The start of the run, in Unix milliseconds.
+    pub(super) began_at_ms: u64,
+    /// The writes of `read-back`. The mutex is never held across a wait.
+    pub(super) writes: Mutex<Writes>,
     done: AtomicU64,
     failed: AtomicU64,
     stop: AtomicBool,
@@ -106,15 +112,14 @@ pub struct Outcome {
     pub first_error: Option<String>,
     /// The number of transactions that were repeated after a conflict.
     pub conflicts: u64,
+    /// The result of `read-back`, or `None` for another workload.
+    pub read_back: Option<Summary>,
 }
 
 impl Load {
     /// Creates a run from the options.
     pub fn new(client: Arc<Client>, args: &Args) -> Load {
         Load {
-            client,
-            workload: args.workload,
-            clients: args.clients,
             seconds: Some(args.seconds),
             count: args.count,
             value_size: args.value_size,
@@ -122,27 +127,27 @@ impl Load {
             seed: args.seed,
             records: args.records(),
             rows: AtomicU64::new(args.records()),
-            conflicts: AtomicU64::new(0),
-            done: AtomicU64::new(0),
-            failed: AtomicU64::new(0),
-            stop: AtomicBool::new(false),
+            ..Load::endless(client, args.workload, args.clients)
         }
     }
 
-    /// Creates a bank that runs until [`end`](Self::end).
-    pub fn bank(client: Arc<Client>, clients: u32) -> Load {
+    /// Creates a run that continues until [`end`](Self::end).
+    pub fn endless(client: Arc<Client>, workload: Workload, clients: u32) -> Load {
+        let records = workload.records(None);
         Load {
             client,
-            workload: Workload::Bank,
+            workload,
             clients,
             seconds: None,
             count: None,
-            value_size: 0,
+            value_size: VALUE_SIZE,
             protocol: Protocol::TwoPhases,
             seed: 1,
-            records: ACCOUNTS,
-            rows: AtomicU64::new(ACCOUNTS),
+            records,
+            rows: AtomicU64::new(records),
             conflicts: AtomicU64::new(0),
+            began_at_ms: SystemClock.unix_millis(),
+            writes: Mutex::default(),
             done: AtomicU64::new(0),
             failed: AtomicU64::new(0),
             stop: AtomicBool::new(false),
@@ -239,7 +244,12 @@ pub async fn run(load: &Arc<Load>, tell: impl Fn(Progress)) -> Result<Outcome, A
         }
     }
     let elapsed = began.elapsed();
-    gather(load, tallies, elapsed)
+    let mut outcome = gather(load, tallies, elapsed)?;
+    if load.workload == Workload::ReadBack {
+        load.last_round().await?;
+        outcome.read_back = Some(load.summary());
+    }
+    Ok(outcome)
 }
 
 fn gather(load: &Load, tallies: Vec<Tally>, elapsed: Duration) -> Result<Outcome, AnyError> {
@@ -266,7 +276,7 @@ fn gather(load: &Load, tallies: Vec<Tally>, elapsed: Duration) -> Result<Outcome
     }
     let failed = load.failed.load(Ordering::Relaxed);
     let conflicts = load.conflicts.load(Ordering::Relaxed);
-    Ok(Outcome { elapsed, times, failed, first_error, conflicts })
+    Ok(Outcome { elapsed, times, failed, first_error, conflicts, read_back: None })
 }
 
 /// Runs one client, which executes one operation after the other.
@@ -275,7 +285,7 @@ async fn work(load: Arc<Load>, n: u32) -> Tally {
     let mut tally = Tally { times: vec![None; Kind::ALL.len()], first_error: None, wrong: None };
     while !load.is_over() {
         let began = Instant::now();
-        match load.operation(&mut rng).await {
+        match load.operation(n, &mut rng).await {
             Ok(kind) => {
                 let micros = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
                 // Three significant digits, from one microsecond up. The histogram resizes itself,

@@ -21,9 +21,10 @@ use standalone::server::Security;
 use tokio::sync::{OnceCell, mpsc, oneshot};
 use txn::server::{Slot, State as StoreState, unknown_store};
 
-use super::bank::Bank;
 use super::guard;
+use super::workloads::{Runner, view_of_bank, view_of_read_back};
 use crate::AnyError;
+use crate::bench::Workload;
 use crate::client::Client;
 use crate::show::bytes;
 
@@ -60,7 +61,8 @@ pub struct Control {
     /// PD's address, which is known once the scheduler runs.
     pd: OnceCell<String>,
     client: OnceCell<Arc<Client>>,
-    bank: Bank,
+    bank: Runner,
+    read_back: Runner,
 }
 
 impl Control {
@@ -80,7 +82,8 @@ impl Control {
             slots: Mutex::default(),
             pd: OnceCell::new(),
             client: OnceCell::new(),
-            bank: Bank::default(),
+            bank: Runner::new(Workload::Bank),
+            read_back: Runner::new(Workload::ReadBack),
         };
         Ok((Arc::new(control), asked))
     }
@@ -101,7 +104,8 @@ impl Control {
     pub(super) fn add_to(&self, view: &mut Value) {
         view["from"] = "playground".into();
         view["links"] = json!(self.links.all());
-        view["bank"] = self.bank.says().into();
+        view["bank"] = view_of_bank(&self.bank).into();
+        view["read_back"] = view_of_read_back(&self.read_back).into();
         let slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner).clone();
         for store in view["stores"].as_array_mut().into_iter().flatten() {
             let Some(slot) = slots.iter().find(|slot| store["id"] == slot.id) else { continue };
@@ -159,6 +163,7 @@ pub(super) fn routes(control: Arc<Control>, driver: Arc<Driver>) -> Router {
         .route("/control/regions/{id}/transfer-leader/{store}", post(transfer))
         .route("/control/split", post(split))
         .route("/control/bank/{what}", post(bank))
+        .route("/control/read-back/{what}", post(read_back))
         .layer(from_fn_with_state(control.clone(), with_token))
         .with_state((control, driver))
 }
@@ -244,7 +249,24 @@ async fn bank(
     Path(what): Path<String>,
     Query(asked): Query<BTreeMap<String, String>>,
 ) -> HttpResult {
-    match what.as_str() {
+    run_or_end(&control, &control.bank, &what, &asked).await
+}
+
+async fn read_back(
+    State((control, _)): State<Shared>,
+    Path(what): Path<String>,
+    Query(asked): Query<BTreeMap<String, String>>,
+) -> HttpResult {
+    run_or_end(&control, &control.read_back, &what, &asked).await
+}
+
+async fn run_or_end(
+    control: &Control,
+    runner: &Runner,
+    what: &str,
+    asked: &BTreeMap<String, String>,
+) -> HttpResult {
+    match what {
         "run" => {
             let clients = asked.get("clients").map_or("8", String::as_str);
             let clients = clients.parse().ok().filter(|n| (1..=64).contains(n));
@@ -252,11 +274,11 @@ async fn bank(
                 return http_result(Err("`clients` may be 1 to 64".into()));
             };
             match control.client().await {
-                Ok(client) => http_result(control.bank.run(client.clone(), clients)),
+                Ok(client) => http_result(runner.start(client.clone(), clients)),
                 Err(why) => http_result(Err(why)),
             }
         }
-        "end" => http_result(control.bank.end()),
-        _ => Err((StatusCode::NOT_FOUND, format!("a bank cannot `{what}`\n"))),
+        "end" => http_result(runner.end()),
+        _ => Err((StatusCode::NOT_FOUND, format!("a workload cannot `{what}`\n"))),
     }
 }

@@ -15,15 +15,16 @@
 //! - [`view`]: the state of the cluster or of a single store, as JSON.
 //! - [`numbers`]: the metrics of a store. The scheduler gets them from each store's status address.
 //! - [`control`]: the routes that change a playground.
+//! - [`workloads`]: the runs of `tinykv bench` that these routes start.
 //! - [`guard`]: the access checks.
 //! - `page/`: HTML, CSS and JavaScript modules, served as they are. There is no build step, and the
 //!   page loads nothing from other servers.
 
-mod bank;
 pub mod control;
 mod guard;
 mod numbers;
 mod view;
+mod workloads;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -57,7 +58,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; c
 const HTML: &str = include_str!("page/index.html");
 
 /// The files that the page loads.
-const FILES: [(&str, &str, &str); 10] = [
+const FILES: [(&str, &str, &str); 11] = [
     ("/dashboard/style.css", "text/css", include_str!("page/style.css")),
     ("/dashboard/main.js", "text/javascript", include_str!("page/main.js")),
     ("/dashboard/dom.js", "text/javascript", include_str!("page/dom.js")),
@@ -68,6 +69,7 @@ const FILES: [(&str, &str, &str); 10] = [
     ("/dashboard/charts.js", "text/javascript", include_str!("page/charts.js")),
     ("/dashboard/control.js", "text/javascript", include_str!("page/control.js")),
     ("/dashboard/operators.js", "text/javascript", include_str!("page/operators.js")),
+    ("/dashboard/readback.js", "text/javascript", include_str!("page/readback.js")),
 ];
 
 /// Returns the pages of a scheduler.

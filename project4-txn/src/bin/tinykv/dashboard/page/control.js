@@ -30,6 +30,11 @@ export function controls(token, bar, command, result) {
   return { button, show };
 }
 
+export function readBackButtons(box, control) {
+  const words = '!bench read-back --clients 8';
+  box.append(control.button('run', 'read-back/run', words), control.button('end', 'read-back/end', words));
+}
+
 export function actions(box, view, control) {
   if (!box.firstChild) {
     const clients = el('input', { class: 'narrow', type: 'number', min: 1, max: 64, value: 8, 'aria-label': 'clients' });

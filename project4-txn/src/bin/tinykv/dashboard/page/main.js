@@ -1,10 +1,11 @@
 // Receives views from the server and draws them.
-import { actions, controls } from './control.js';
+import { actions, controls, readBackButtons } from './control.js';
 import { charts, sample } from './charts.js';
 import { compare } from './events.js';
 import { duration, el, keyed, meet, number, text } from './dom.js';
 import { operators } from './operators.js';
 import { rates, together } from './rates.js';
+import { drawReadBack } from './readback.js';
 import { condition, stores } from './stores.js';
 import { details, strip } from './strip.js';
 
@@ -19,6 +20,7 @@ let selected = null;
 let last = null;
 
 if (control) by('play').hidden = false;
+if (control) readBackButtons(by('read-back').querySelector('.buttons'), control);
 
 function choose(id) {
   selected = selected === id ? null : id;
@@ -31,6 +33,7 @@ function draw(view, pace) {
   details(by('region'), view.regions.find((region) => region.id === selected), view, control);
   stores(by('stores'), view, pace, control);
   if (control) actions(by('actions'), view, control);
+  if (control) drawReadBack(by('read-back'), view.read_back);
   operators(by('running'), by('ended'), view);
   const members = (view.members ?? []).map((one) => `${one.address} ${one.leads ? 'leads' : one.active ? 'follows' : 'does not take part'}`);
   by('members').hidden = !members.length;

@@ -1,0 +1,231 @@
+//! The workload `read-back`, which checks that no acknowledged write is lost. It uses only raw
+//! calls, so it runs as soon as a cluster does.
+//!
+//! Each write has a number, a key of its own, and a value that follows from the number. Because no
+//! key is written twice, there is only one right answer for it:
+//!
+//! | the write was | a later read must find |
+//! |---|---|
+//! | acknowledged | its value |
+//! | not acknowledged, and so is *unknown* | anything: a leader may have committed it, and died before it answered |
+//!
+//! Reading a write back once would not be enough, because a store may be killed later. So every
+//! tenth operation reads the next portion of *all* writes, and begins again after the newest one.
+//! These rounds are several times as fast as the writes. A last round follows when the run ends.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::{MutexGuard, PoisonError};
+use std::time::Duration;
+
+use rand::{RngExt as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+use tokio::time::Instant;
+
+use super::operations::raw_put;
+use super::records::value;
+use super::run::{Kind, Load, OperationError};
+
+/// The percentage of checks among the operations.
+const CHECKS: u32 = 10;
+
+/// The state of a run, for its report and for the dashboard.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Summary {
+    /// The number of writes that the cluster has confirmed.
+    pub acknowledged: u64,
+    /// The number of acknowledged writes that a read has found at least once.
+    pub read_back: u64,
+    /// The number of writes that ended without an acknowledgement.
+    pub unknown: u64,
+    /// The time for which the oldest running operation has waited.
+    pub waiting: Duration,
+    /// The longest time that a finished operation has taken.
+    pub longest_wait: Duration,
+}
+
+/// What the clients know about their writes, by the writes' numbers.
+#[derive(Default)]
+pub(super) struct Writes {
+    /// The number of the next write.
+    next: u64,
+    /// The writes that are running or unknown.
+    unacknowledged: BTreeSet<u64>,
+    unknown: u64,
+    /// The acknowledged writes that no check has found yet.
+    unread: BTreeSet<u64>,
+    /// The first write of the next check.
+    cursor: u64,
+    /// The start of each client's running operation.
+    running: BTreeMap<u32, Instant>,
+    longest_wait: Duration,
+}
+
+impl Writes {
+    /// Returns the number for a new write.
+    fn begin(&mut self) -> u64 {
+        let number = self.next;
+        self.next += 1;
+        self.unacknowledged.insert(number);
+        number
+    }
+
+    fn acknowledge(&mut self, number: u64) {
+        self.unacknowledged.remove(&number);
+        self.unread.insert(number);
+    }
+
+    /// Returns the next portion of the round. After the newest write, the next round begins.
+    fn next_portion(&mut self, len: u64) -> Range<u64> {
+        let start = self.cursor;
+        let end = self.next.min(start + len);
+        self.cursor = if end == self.next { 0 } else { end };
+        start..end
+    }
+
+    /// Returns the writes of a portion that a read must find if it begins now.
+    fn acknowledged_in(&self, portion: Range<u64>) -> Vec<u64> {
+        portion.filter(|number| !self.unacknowledged.contains(number)).collect()
+    }
+
+    fn summary(&self) -> Summary {
+        let acknowledged = self.next - self.unacknowledged.len() as u64;
+        Summary {
+            acknowledged,
+            read_back: acknowledged - self.unread.len() as u64,
+            unknown: self.unknown,
+            waiting: self.running.values().map(Instant::elapsed).max().unwrap_or_default(),
+            longest_wait: self.longest_wait,
+        }
+    }
+}
+
+/// Returns the beginning of a write's key. The number comes first, because a region cannot split
+/// between raw keys whose first eight bytes are equal.
+fn prefix(number: u64) -> String {
+    format!("ack{number:09x}/")
+}
+
+impl Load {
+    fn writes(&self) -> MutexGuard<'_, Writes> {
+        // No code panics while it holds the mutex.
+        self.writes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the state of the workload `read-back`.
+    pub fn summary(&self) -> Summary {
+        self.writes().summary()
+    }
+
+    /// Returns a write's key. It ends with the run's time, so that no earlier run has written it.
+    fn key_of(&self, number: u64) -> String {
+        format!("{}{}", prefix(number), self.began_at_ms)
+    }
+
+    fn value_of(&self, number: u64) -> Vec<u8> {
+        value(&mut ChaCha8Rng::seed_from_u64(number), self.value_size)
+    }
+
+    /// Executes one write or one check for this client, and notes how long it takes.
+    pub(super) async fn read_back_operation(
+        &self,
+        client: u32,
+        rng: &mut ChaCha8Rng,
+    ) -> Result<Kind, OperationError> {
+        let began = Instant::now();
+        self.writes().running.insert(client, began);
+        // A check of nothing would count as a success, even if the cluster refuses all writes.
+        let is_check = rng.random_range(0..100) < CHECKS && self.summary().acknowledged > 0;
+        let done = if is_check {
+            let portion = self.writes().next_portion(self.batch() as u64);
+            self.check(portion).await.map(|()| Kind::Scan)
+        } else {
+            self.write_new_key().await.map(|()| Kind::Insert)
+        };
+        let mut writes = self.writes();
+        writes.running.remove(&client);
+        writes.longest_wait = writes.longest_wait.max(began.elapsed());
+        done
+    }
+
+    async fn write_new_key(&self) -> Result<(), OperationError> {
+        let number = self.writes().begin();
+        let answer = raw_put(&self.client, self.key_of(number).into(), self.value_of(number)).await;
+        match answer {
+            Ok(()) => self.writes().acknowledge(number),
+            Err(_) => self.writes().unknown += 1,
+        }
+        answer.map_err(OperationError::Error)
+    }
+
+    /// Reads a portion of the writes, and compares it with the acknowledged ones.
+    async fn check(&self, portion: Range<u64>) -> Result<(), OperationError> {
+        // Before the read: a write that is acknowledged during it may be missing.
+        let expected = self.writes().acknowledged_in(portion.clone());
+        if expected.is_empty() {
+            return Ok(());
+        }
+        let start = prefix(portion.start).into_bytes();
+        let end = prefix(portion.end).into_bytes();
+        let pairs = self.raw_scan(start, &end, u32::MAX).await.map_err(OperationError::Error)?;
+        let found: BTreeMap<&[u8], &[u8]> =
+            pairs.iter().map(|pair| (&pair.key[..], &pair.value[..])).collect();
+        for number in expected {
+            let key = self.key_of(number);
+            let fault = match found.get(key.as_bytes()) {
+                None => "is missing",
+                Some(value) if *value != self.value_of(number) => "has another value",
+                Some(_) => {
+                    self.writes().unread.remove(&number);
+                    continue;
+                }
+            };
+            let lost = format!("an acknowledged write is lost: the key {key} {fault}");
+            return Err(OperationError::Wrong(lost));
+        }
+        Ok(())
+    }
+
+    /// Reads all writes once more, after the clients have stopped.
+    ///
+    /// # Errors
+    /// A write is lost, or the cluster does not answer.
+    pub(super) async fn last_round(&self) -> Result<(), String> {
+        let count = self.writes().next;
+        for start in (0..count).step_by(self.batch()) {
+            let end = count.min(start + self.batch() as u64);
+            self.check(start..end).await.map_err(|error| match error {
+                OperationError::Wrong(lost) => lost,
+                OperationError::Error(why) => format!("cannot read the writes back: {why}"),
+            })?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_acknowledged_writes_must_be_found() {
+        let mut writes = Writes::default();
+        let first = writes.begin();
+        let _unanswered = writes.begin();
+        let third = writes.begin();
+        writes.acknowledge(third);
+        writes.acknowledge(first);
+        assert_eq!(writes.acknowledged_in(0..3), [first, third]);
+        assert_eq!(writes.summary(), Summary { acknowledged: 2, ..Summary::default() });
+    }
+
+    #[test]
+    fn a_round_reaches_the_newest_write_and_begins_again() {
+        let mut writes = Writes::default();
+        for _ in 0..5 {
+            writes.begin();
+        }
+        let portions: Vec<_> = (0..4).map(|_| writes.next_portion(2)).collect();
+        assert_eq!(portions, [0..2, 2..4, 4..5, 0..2]);
+    }
+}
