@@ -54,7 +54,11 @@ function remember(run) {
     seconds = [];
     return;
   }
-  seconds.push({ writes: run.acknowledged - before.acknowledged, isPaused: isPaused(run) });
+  // A short pause can begin and end between two views.
+  const hasNewLongest = run.longest_wait_seconds > before.longest_wait_seconds;
+  const wasPaused = hasNewLongest && run.longest_wait_seconds >= PAUSE_SECONDS;
+  const writes = run.acknowledged - before.acknowledged;
+  seconds.push({ writes, isPaused: isPaused(run) || wasPaused });
   seconds = seconds.slice(-SECONDS_SHOWN);
 }
 
@@ -81,12 +85,18 @@ function drawBars(chart) {
 /** @param {ReadBack} run */
 function describeState(run) {
   if (isPaused(run)) {
-    return `Paused: a client has waited for ${run.waiting_seconds.toFixed(1)} s.`;
+    return `Paused: a client has waited for ${duration(run.waiting_seconds)}.`;
   }
-  const longest = `The longest pause was ${run.longest_wait_seconds.toFixed(1)} s.`;
+  const longest = `The longest pause was ${duration(run.longest_wait_seconds)}.`;
   if (run.ended) return `Ended. ${longest}`;
   if (run.longest_wait_seconds >= PAUSE_SECONDS) return `Writing again. ${longest}`;
   return 'Writing. Now kill the store that takes the writes.';
+}
+
+/** @param {number} length In seconds. */
+function duration(length) {
+  // With this space, a line never breaks before the unit.
+  return `${length.toFixed(1)}\u00a0s`;
 }
 
 /** @param {ReadBack} run */
