@@ -304,7 +304,7 @@ fn a_new_voter_is_asked_and_counted(run: &mut World) -> Outcome {
     let why = "n4 was added to {n1 n2 n3}; n1 campaigned, and has its own vote and that of n2";
     expect::that(
         status.role == Role::Candidate,
-        "two votes of four count as a majority",
+        "a candidate with two votes of four is no longer a candidate",
         why,
         notation::status(1, &status),
     )?;

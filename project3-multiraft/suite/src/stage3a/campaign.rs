@@ -121,7 +121,7 @@ fn take_all(node: &mut Node) -> Outcome<Vec<Packet>> {
 /// new group already has a leader.
 ///
 /// Hint: `conf::harmless` is the gate. The core asks it about each entry that is committed and not
-/// applied.
+/// applied. Does `tick_election` (stage 2AA) go through `hup`, which checks the gate?
 fn a_node_with_an_unapplied_change_does_not_campaign(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = with_change(&lab)?;
@@ -129,7 +129,7 @@ fn a_node_with_an_unapplied_change_does_not_campaign(run: &mut World) -> Outcome
     for _ in 0..60 {
         let _ = node.order(Input::Tick)?;
         let sent = take_all(&mut node)?;
-        let why = format!("{why}; `tick_election` (stage 2AA) must ask `hup`, which checks that");
+        let why = format!("{why}; it got only ticks");
         expect::none(&sent, MessageType::MsgRequestVote, &why)?;
     }
     let _ = node.order(Input::Campaign)?;

@@ -5,7 +5,7 @@ use raft_suite::harness::members::remove;
 use raft_suite::harness::messages::{accepted, request_vote};
 use raft_suite::harness::notation;
 use raft_suite::harness::protocol::{Input, RaftNode, Role};
-use raft_suite::harness::world::{Lab, Setup, World, expect};
+use raft_suite::harness::world::{Lab, Node, Setup, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::scene::{
@@ -25,12 +25,32 @@ holes::graded_tests!(RaftNode);
 fn a_request_for_another_voter_begins_a_transfer(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, _) = leader(&lab, &[2, 3])?;
+    begins_transfer(&mut node, "has the leader's first entry")
+}
+
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over, since 0.1.17
+/// A leader also hands over to a voter that it is probing.
+///
+/// One lost append leads to that state, and one round trip ends it.
+///
+/// Hint: of the three states of a `Progress`, `can_lead` refuses only `Snapshot`.
+fn a_voter_that_is_being_probed_can_take_over(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, _) = leader(&lab, &[2, 3])?;
+    let _ = node.order(Input::ReportUnreachable(3))?;
+    begins_transfer(&mut node, "was reported as unreachable")
+}
+
+/// Checks that n1 begins a transfer to n3, which lacks one write. `state` describes n3.
+fn begins_transfer(node: &mut Node, state: &str) -> Outcome {
     node.offer(b"a write")?;
     let answer = node.order(Input::TransferLeader(3))?;
-    let why = "n1 leads {n1 n2 n3} and was asked to hand over to n3, which has the leader's first \
-               entry and lacks only a write";
-    expect::that(answer.is_ok(), "a valid transfer is refused", why, notation::answer(&answer))?;
-    expect_closed(&mut node, why)
+    let why = format!(
+        "n1 leads {{n1 n2 n3}} and was asked to hand over to n3, which {state} and lacks only a \
+         write"
+    );
+    expect::that(answer.is_ok(), "a valid transfer is refused", &why, notation::answer(&answer))?;
+    expect_closed(node, &why)
 }
 
 // graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over

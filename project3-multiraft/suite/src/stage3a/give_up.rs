@@ -46,6 +46,19 @@ fn a_transfer_is_given_up_after_an_election_timeout(run: &mut World) -> Outcome 
 ///
 /// Hint: if the transferee is the same, do nothing.
 fn a_repeated_request_does_not_extend_the_transfer(run: &mut World) -> Outcome {
+    ends_despite_requests_for(run, 3)
+}
+
+// graded: 3A after 3A.give_up, chapter-3a.md#a-leader-gives-up, since 0.1.17
+/// A refused request for another node does not extend the transfer.
+///
+/// Hint: `begin_transfer` restarts `transfer_elapsed` only after `can_lead` has agreed.
+fn a_refused_request_does_not_extend_the_transfer(run: &mut World) -> Outcome {
+    ends_despite_requests_for(run, 9)
+}
+
+/// Checks that a transfer to the silent n3 times out, although each tick brings a request for `to`.
+fn ends_despite_requests_for(run: &mut World, to: u64) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = to_the_silent(&lab)?;
     for _ in 0..11 {
@@ -54,12 +67,14 @@ fn a_repeated_request_does_not_extend_the_transfer(run: &mut World) -> Outcome {
         if node.propose(b"a write")?.is_ok() && node.status()?.last_index > status.last_index {
             return Ok(());
         }
-        node.transfer(3)?;
+        node.transfer(to)?;
     }
     expect_open(
         &mut node,
-        "n1 started to hand over to n3 eleven ticks ago, and got the same request again each tick; \
-         n3 is silent",
+        &format!(
+            "n1 of {{n1 n2 n3}} started to hand over to the silent n3 eleven ticks ago, and got a \
+             request for n{to} at each tick"
+        ),
     )
 }
 

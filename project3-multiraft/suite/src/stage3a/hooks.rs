@@ -75,7 +75,7 @@ fn a_failed_transfer_does_not_resume_the_lease(run: &mut Tester) -> Outcome {
     node.ticks(2 * timeout)?;
     expect::that(
         !suspended || node.flag(Input::IsLeaseSuspended)?,
-        "a transfer that timed out has resumed the lease",
+        "a lease was resumed after an order to campaign",
         "n1 sent TimeoutNow to n2 two election timeouts ago, and that message may still arrive",
         "the lease of n1 is no longer suspended",
     )
@@ -259,4 +259,14 @@ fn a_leader_that_must_hand_over_tells_the_proposer(run: &mut Tester) -> Outcome 
 fn a_forwarded_change_that_needs_a_transfer_is_replaced(run: &mut Tester) -> Outcome {
     let seen = appended(&mut leader(run, 2)?, vec![change_entry(0, 0, &remove(1))])?;
     expect_appended(&seen, &[Entry::default()], "n1 leads {n1 n2}, and n2 forwarded `remove n1`")
+}
+
+// graded: 3A after 3A.go, chapter-3a.md#a-group-that-is-left-behind, since 0.1.17
+/// A forwarded removal of the leader stays if it needs no transfer.
+///
+/// Hint: `sift` asks `must_go_to`. It is not enough that the change names the leader.
+fn a_forwarded_removal_of_a_leader_of_three_stays(run: &mut Tester) -> Outcome {
+    let removal = vec![change_entry(0, 0, &remove(1))];
+    let seen = appended(&mut leader(run, 3)?, removal.clone())?;
+    expect_appended(&seen, &removal, "n1 leads {n1 n2 n3}, and n2 forwarded `remove n1`")
 }

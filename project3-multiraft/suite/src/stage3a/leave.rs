@@ -8,7 +8,7 @@ use raft_suite::harness::protocol::{RaftNode, Role};
 use raft_suite::harness::world::{Lab, World, expect};
 use sim::failure::Outcome;
 
-use crate::harness::scene::{expect_changes, expect_works, led_group};
+use crate::harness::scene::{expect_changes, expect_works, leader, led_group};
 
 holes::graded_tests!(RaftNode);
 
@@ -86,6 +86,22 @@ fn a_leader_of_three_can_remove_itself(run: &mut World) -> Outcome {
         net.expect_members(2, &[2, 3], &[], why)?;
     }
     Ok(())
+}
+
+// graded: 3A after 3A.go, chapter-3a.md#the-leader-goes, since 0.1.17
+/// A leader of three or more voters proposes to become a learner without a transfer.
+///
+/// The two others can elect a leader without it, as after its removal. A transfer would only stop
+/// the group's writes.
+///
+/// Hint: in `last_other_voter`, the number of other voters decides, not the way in which the leader
+/// loses its vote.
+fn a_leader_of_three_can_propose_to_become_a_learner(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let (mut node, _) = leader(&lab, &[2, 3])?;
+    let _ = node.propose_change(&add_learner(1))?;
+    let why = "n1 leads {n1 n2 n3} and was asked to become a learner";
+    expect_changes(&mut node, &[add_learner(1)], why)
 }
 
 // graded: 3A after 3A.go, chapter-3a.md#the-leader-goes

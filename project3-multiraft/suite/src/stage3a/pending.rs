@@ -63,7 +63,8 @@ fn an_inherited_change_does_not_end_a_new_leaders_wait(run: &mut World) -> Outco
     node.begin_write(accepted(2, 1, 5, 2))?;
     node.applied(1)?;
     let _ = node.propose_change(&add(5))?;
-    let why = "it applied the change 1@4, which must not lower `pending_conf_index`; its own 2@5 is not applied";
+    let why =
+        "it applied the inherited change 1@4, but not its own 2@5; then `add n5` was proposed";
     expect_changes(&mut node, &[add_learner(4)], why)
 }
 
@@ -72,12 +73,32 @@ fn an_inherited_change_does_not_end_a_new_leaders_wait(run: &mut World) -> Outco
 ///
 /// Hint: call `may_change` only on a leader.
 fn a_follower_forwards_a_change_unchecked(run: &mut World) -> Outcome {
+    let why = "it knows only the voter n2, but follows n3; only the leader can check `remove n2`";
+    forwards_each(run, &[remove(2)], why)
+}
+
+// graded: 3A after 3A.propose, chapter-3a.md#forwarded-changes, since 0.1.17
+/// A follower forwards a change even if it has just forwarded another one.
+///
+/// The first one may be lost or refused, and only the leader knows that.
+///
+/// Hint: only a leader has a pending change. Neither set nor check `pending_conf_index` on a
+/// follower.
+fn a_follower_forwards_a_second_change_too(run: &mut World) -> Outcome {
+    let why = "it follows n3, and was asked for `add n4` and then for `add n5`";
+    forwards_each(run, &[add(4), add(5)], why)
+}
+
+/// Checks that a follower of n3 forwards each of these changes.
+fn forwards_each(run: &mut World, changes: &[ConfChange], why: &str) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::of(1, &[2]).learners(&[1]))?;
     node.tell(heartbeat(3, 1, 5, 0))?;
-    let _ = node.propose_change(&remove(2))?;
-    let why = "it knows only the voter n2, but follows n3; only the leader can check `remove n2`";
-    expect::one(&node.settle()?, MessageType::MsgPropose, why).map(drop)
+    for change in changes {
+        let _ = node.propose_change(change)?;
+        expect::one(&node.settle()?, MessageType::MsgPropose, why)?;
+    }
+    Ok(())
 }
 
 // graded: 3A after 3A.sift, chapter-3a.md#forwarded-changes, since 0.1.4

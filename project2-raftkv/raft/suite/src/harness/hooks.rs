@@ -157,7 +157,7 @@ impl<'w, 'a> Driver<'w, 'a> {
             Ok(()) => "the call returned Ok, and did not do its work".into(),
         };
         let fact = format!("{why}; every read of the storage failed with `Unavailable`");
-        Err(Failure::broke("an error of the storage was dropped", fact, seen))
+        Err(Failure::broke("a call did not return the error of the storage", fact, seen))
     }
 
     /// Sends an input of [`crate::harness::protocol`] that must succeed.

@@ -113,6 +113,24 @@ fn a_duplicate_vote_counts_once(run: &mut World) -> Outcome {
     leads(&mut node, true, "of five voters n2 and n3 granted their votes")
 }
 
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#counting-votes, since 0.1.17
+/// If a voter's answers to one campaign differ, only the first one counts.
+///
+/// Hint: `insert` replaces an answer that `votes` already has. See `record_vote`.
+fn only_the_first_answer_of_a_voter_counts(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for (first, answers) in [(true, "granted, then refused"), (false, "refused, then granted")] {
+        let mut node = lab.node(Setup::new(1, 5))?;
+        node.campaign()?;
+        for (from, granted) in [(2, first), (2, !first), (3, true)] {
+            node.tell(vote(from, 1, 1, granted))?;
+        }
+        let why = format!("n1 of five voters campaigned; n2 {answers} its vote; n3 granted it");
+        leads(&mut node, first, &why)?;
+    }
+    Ok(())
+}
+
 // graded: 2AA after 2AA.heartbeat, chapter-2aa.md#counting-votes
 /// Each new campaign of a candidate starts with only its own vote.
 ///
@@ -228,4 +246,22 @@ fn a_refused_candidate_keeps_its_vote(run: &mut World) -> Outcome {
         node.tell(vote(voter, 1, 1, false))?;
     }
     expect::status(&mut node, "voting for n1", "n2 and n3 refused it in term 1", |s| s.vote == 1)
+}
+
+// graded: 2AA after 2AA.vote_response, chapter-2aa.md#counting-votes, since 0.1.17
+/// A candidate becomes a follower of the same term exactly when it can no longer win.
+///
+/// Hint: `record_vote` has three results. What does `handle_vote_response` do with `Lost`?
+fn a_candidate_that_cannot_win_becomes_a_follower(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for size in [3, 4] {
+        let mut node = lab.node(Setup::new(1, size))?;
+        node.campaign()?;
+        for (voter, role) in [(2, Role::Candidate), (3, Role::Follower)] {
+            node.tell(vote(voter, 1, 1, false))?;
+            let why = format!("it campaigned, and {} of {size} voters refused", voter - 1);
+            expect::role(&mut node, role, 1, &why)?;
+        }
+    }
+    Ok(())
 }

@@ -4,8 +4,8 @@ use proto::eraftpb::{Message, MessageType};
 use sim::failure::{Outcome, show};
 
 use crate::harness::messages::{
-    Packet, append, entries, entry, heartbeat, install, message, of_kind, request_vote, snapshot,
-    vote,
+    Packet, accepted, append, entries, entry, heartbeat, install, message, of_kind, request_vote,
+    show_all, snapshot, vote,
 };
 use crate::harness::notation;
 use crate::harness::protocol::{Input, RaftNode, Role};
@@ -58,6 +58,24 @@ fn a_request_of_an_older_term_is_answered(run: &mut World) -> Outcome {
         expect::some(&node.settle()?, "an answer in term 7 that grants nothing", &why, |m| {
             (m.to, m.term) == (2, 7) && (m.reject || kind != MessageType::MsgRequestPreVote)
         })?;
+    }
+    Ok(())
+}
+
+// graded: 2AA after 2AA.meet_term, chapter-2aa.md#terms, since 0.1.17
+/// A node sends nothing in return for an answer of an older term.
+///
+/// Its sender has asked for nothing. A node that answers answers can start an endless exchange.
+///
+/// Hint: only requests get an answer. The comment of `meet_term` lists them.
+fn an_answer_of_an_older_term_gets_no_answer(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let alive = message(MessageType::MsgHeartbeatResponse, 2, 1, 4);
+    for m in [alive, vote(2, 1, 4, true), accepted(2, 1, 4, 0)] {
+        let why = format!("n1 is in term 7, and got {}", notation::message(&m));
+        let sent = lab.node(Setup::new(1, 3).term(7))?.tell(m)?;
+        let seen = format!("sent: {}", show_all(&sent));
+        expect::that(sent.is_empty(), "an answer of an older term was answered", why, seen)?;
     }
     Ok(())
 }
@@ -115,7 +133,7 @@ fn a_message_without_a_term_is_handled(run: &mut World) -> Outcome {
     let why = "n1 knows no leader, so its handler refuses a forwarded proposal";
     expect::that(
         answer.is_err(),
-        "a message with term 0 was dropped like one of an older term",
+        "a node without a leader returned no error for a proposal with term 0",
         why,
         "`step` returned Ok",
     )
@@ -164,8 +182,22 @@ fn vote_requests_carry_the_context_of_their_campaign(run: &mut World) -> Outcome
 /// Hint: decide on the vote before you touch the timer. Where does `handle_request_vote` change
 /// `election_elapsed`?
 fn a_refused_vote_does_not_restart_the_election_timer(run: &mut World) -> Outcome {
+    campaigns_despite_requests(run, Setup::new(1, 3).log(&[1, 1]).term(5))
+}
+
+// graded: 2AA after 2AA.tick, chapter-2aa.md#timeouts, since 0.1.17
+/// A node that refuses a candidate because its vote is taken keeps its election timer running.
+///
+/// Hint: an up-to-date log is only one of two conditions for a vote. Restart the timer only if both
+/// hold. See `handle_request_vote`.
+fn a_second_candidate_does_not_restart_the_election_timer(run: &mut World) -> Outcome {
+    campaigns_despite_requests(run, Setup::new(1, 3).log(&[1]).term(5).vote(3))
+}
+
+/// Checks that n1 times out while it keeps refusing n2, whose log is [1@1], in term 5.
+fn campaigns_despite_requests(run: &mut World, setup: Setup) -> Outcome {
     let lab = Lab::new(run);
-    let mut node = lab.node(Setup::new(1, 3).log(&[1, 1]).term(5))?;
+    let mut node = lab.node(setup)?;
     for _ in 0..2 * node.config().election_tick {
         node.tell(request_vote(2, 1, 5, (1, 1)))?;
         node.ticks(1)?;
@@ -186,7 +218,7 @@ fn a_new_term_does_not_restart_the_clock_of_leases(run: &mut World) -> Outcome {
     let mut node = with_leases(&lab)?;
     node.tell(message(MessageType::MsgHeartbeatResponse, 2, 1, 9))?;
     node.campaign()?;
-    let why = "it entered term 9 and was asked to campaign; only a node whose `reads` are newly created waits";
+    let why = "an election timeout after its start, it entered term 9 and was asked to campaign";
     expect::role(&mut node, Role::Candidate, 10, why)
 }
 
@@ -268,7 +300,7 @@ fn a_leader_waits_between_heartbeats(run: &mut World) -> Outcome {
     let count = of_kind(&node.ticks(30)?, MessageType::MsgHeartbeat).len();
     expect::that(
         count <= 10,
-        "the heartbeat timer does not restart after a heartbeat",
+        "a leader sent more than one heartbeat per interval",
         "`heartbeat_tick` is 3, and n1 led for 30 ticks",
         format!("it sent {count} heartbeats to n2"),
     )

@@ -106,11 +106,30 @@ fn only_a_leader_sends_heartbeats_and_appends(run: &mut World) -> Outcome {
 /// Hint: the sender of an append, a heartbeat or a snapshot of your term is its leader. Set
 /// `leader_id` in `follow`.
 fn a_heartbeat_identifies_the_leader(run: &mut World) -> Outcome {
+    learns_leaders(run, Setup::new(1, 3), &[(2, 1), (3, 2), (2, 4)])
+}
+
+// graded: 2AA after 2AA.follow, chapter-2aa.md#following-a-leader, since 0.1.17
+/// A follower also learns its leader in a term that it has already entered.
+///
+/// That is the usual case: the winner's vote request has brought the term, before there was a
+/// leader.
+///
+/// Hint: record the sender even if your term and your role stay the same. Set `leader_id` in
+/// `follow`.
+fn a_follower_learns_the_leader_of_its_own_term(run: &mut World) -> Outcome {
+    learns_leaders(run, Setup::new(1, 3).term(4), &[(2, 4)])
+}
+
+/// Sends n1 a heartbeat of each (leader, term), and checks that it follows that leader.
+fn learns_leaders(run: &mut World, setup: Setup, leaders: &[(u64, u64)]) -> Outcome {
     let lab = Lab::new(run);
-    let mut node = lab.node(Setup::new(1, 3))?;
-    for (leader, term) in [(2, 1), (3, 2), (2, 4)] {
+    let mut node = lab.node(setup)?;
+    for &(leader, term) in leaders {
+        let before = node.status()?.term;
         node.tell(heartbeat(leader, 1, term, 0))?;
-        let why = format!("n{leader}, the leader of term {term}, sent it a heartbeat");
+        let why =
+            format!("it was in term {before}, and n{leader} sent it a heartbeat of term {term}");
         expect::status(&mut node, &format!("following n{leader}"), &why, |s| {
             s.leader == leader && s.term == term && s.role == Role::Follower
         })?;
@@ -141,4 +160,20 @@ fn a_heartbeat_is_answered(run: &mut World) -> Outcome {
         )?;
     }
     Ok(())
+}
+
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#following-a-leader, since 0.1.17
+/// A leader ignores a heartbeat of its own term.
+///
+/// A term has only one leader, so the message is wrong. An answer would confirm its sender.
+///
+/// Hint: on a leader, `follow` changes nothing and returns false.
+fn a_leader_follows_no_other_node_of_its_term(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3))?;
+    ScriptedPeers::new(&[2, 3]).elect(&mut node)?;
+    let sent = node.tell(heartbeat(2, 1, 1, 0))?;
+    let why = "it led term 1, and n2 sent it a heartbeat of term 1";
+    expect::role(&mut node, Role::Leader, 1, why)?;
+    expect::none(&sent, MessageType::MsgHeartbeatResponse, why)
 }

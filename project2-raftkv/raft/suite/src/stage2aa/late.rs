@@ -70,9 +70,9 @@ fn a_leader_is_elected_once(run: &mut World) -> Outcome {
         // was elected again.
         expect::that(
             of_kind(&sent, MessageType::MsgHeartbeat).is_empty(),
-            "a leader was elected again in its own term",
+            "a leader sent heartbeats after a late vote, without a tick",
             format!("n1 led term 1 with the votes of n2 and n3; then a vote of n{voter} arrived"),
-            format!("it sent a new leader's heartbeats again: {}", show_all(&sent)),
+            format!("sent: {}", show_all(&sent)),
         )?;
     }
     expect::role(&mut node, Role::Leader, 1, "it led term 1, and votes arrived late and twice")

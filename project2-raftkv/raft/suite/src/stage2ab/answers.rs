@@ -3,7 +3,7 @@
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 
-use crate::harness::messages::{accepted, append, entries, refused, vote};
+use crate::harness::messages::{accepted, append, entries, refused, show_all, vote};
 use crate::harness::notation;
 use crate::harness::protocol::RaftNode;
 use crate::harness::world::{Lab, Node, Setup, World, expect};
@@ -67,6 +67,25 @@ fn an_accepted_probe_starts_a_stream(run: &mut World) -> Outcome {
         expect::some(&node.offer(b"data")?, &expected, &why, |m| carries(m, index))?;
     }
     Ok(())
+}
+
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication, since 0.1.17
+/// An append to a member that has the whole log carries no entries.
+///
+/// Such an append only brings the commit index.
+///
+/// Hint: the entries begin at the next index, so there may be none. The base is not one of them.
+/// See `maybe_send_append`.
+fn an_append_without_new_entries_is_empty(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut sent = elected(&lab)?.tell(accepted(2, 1, 2, 4))?;
+    sent.retain(|packet| packet.msg.to == 2);
+    expect::that(
+        sent.iter().all(|packet| packet.msg.entries.is_empty()),
+        "an acknowledged entry was sent again",
+        "n1 leads with [1..3@1 4@2], and n2 acknowledged 4",
+        format!("sent: {}", show_all(&sent)),
+    )
 }
 
 // graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.16

@@ -74,15 +74,29 @@ fn an_append_that_does_not_fit_is_refused(run: &mut World) -> Outcome {
 /// the base's. Use `find_conflict_by_term`. Its index goes into `reject_hint`, its term into
 /// `log_term`.
 fn a_refusal_names_where_both_logs_may_agree(run: &mut World) -> Outcome {
+    let rows =
+        [((9, 3), (5, 2)), ((6, 3), (5, 2)), ((9, 5), (7, 4)), ((4, 1), (2, 1)), ((8, 2), (5, 2))];
+    refuses_with_hints(run, 0, &rows)
+}
+
+// graded: 2AB after 2AB.find_conflict_by_term, chapter-2ab.md#hints, since 0.1.17
+/// If no later entry can be in both logs, a refusal names the last committed entry and its term.
+///
+/// Hint: the search may end at your commit index, whose entry has a term like any other. In
+/// `find_conflict_by_term`, that index is `floor`.
+fn a_refusal_may_name_the_last_committed_entry(run: &mut World) -> Outcome {
+    refuses_with_hints(run, 5, &[((7, 3), (5, 2)), ((6, 2), (5, 2))])
+}
+
+/// Checks the hint with which a follower with this commit index refuses each base.
+fn refuses_with_hints(run: &mut World, commit: u64, rows: &[(Place, Place)]) -> Outcome {
     let lab = Lab::new(run);
     let log = [1, 1, 2, 2, 2, 4, 4];
-    let rows: [(Place, Place); 5] =
-        [((9, 3), (5, 2)), ((6, 3), (5, 2)), ((9, 5), (7, 4)), ((4, 1), (2, 1)), ((8, 2), (5, 2))];
-    for (base, hint) in rows {
-        let mut node = follower(&lab, &log, 6, 0)?;
+    for &(base, hint) in rows {
+        let mut node = follower(&lab, &log, 6, commit)?;
         let m = append(2, 1, 6, base, Vec::new());
-        let why =
-            format!("its log is {}, and it got {}", notation::log(&log), notation::message(&m));
+        let (has, got) = (notation::log(&log), notation::message(&m));
+        let why = format!("its log is {has} with commit index {commit}, and it got {got}");
         let answer = answer(&mut node, m, &why)?;
         expect::that(
             answer.reject && (answer.reject_hint, answer.log_term) == hint,
@@ -286,6 +300,21 @@ fn a_conflict_lowers_the_durable_index(run: &mut World) -> Outcome {
         expect::handed_out(&node, index, &why)?;
     }
     Ok(())
+}
+
+// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log, since 0.1.17
+/// Durable entries that an append repeats stay durable.
+///
+/// They are not written again, so no finished write would ever raise the durable index for them.
+///
+/// Hint: lower your durable index only when you cut the log. That index is `persisted`.
+fn an_append_without_a_conflict_keeps_the_durable_index(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = follower(&lab, &[1, 1, 1], 2, 0)?;
+    let m = Message { commit: 2, ..append(2, 1, 2, (0, 0), messages::entries(1, &[1, 1])) };
+    let why = format!("its disk holds [1..3@1], and it got {}", notation::message(&m));
+    node.tell(m)?;
+    expect::handed_out(&node, 2, &why)
 }
 
 // graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log

@@ -87,7 +87,7 @@ fn inflight_appends_are_limited(run: &mut World) -> Outcome {
     }
     expect::that(
         peers.last(2) == 43 && peers.last(3) == 43,
-        "an acknowledgement did not make room for the next append",
+        "a follower that answers every append did not get all entries",
         "twelve proposals were made, each was acknowledged before the next, and there was no heartbeat",
         format!("n2 has {} of 43 entries, n3 {}", peers.last(2), peers.last(3)),
     )

@@ -37,7 +37,7 @@ fn a_leader_outside_its_group_refuses_proposals(run: &mut Tester) -> Outcome {
     node.call(Input::SetVoters(vec![2, 3]))?;
     expect::that(
         node.attempt(proposal(4))?.is_err(),
-        "`append_proposals` does not check that the leader is a member",
+        "a leader that is not a member accepted a proposal",
         "n1 was elected; then the members became n2 and n3",
         "n1 accepted a proposal",
     )
@@ -73,6 +73,32 @@ fn a_new_commit_index_is_sent_at_once(run: &mut Tester) -> Outcome {
     expect::some(&node.settle()?, "an append with commit=2", why, |m| m.commit == 2).map(drop)
 }
 
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication, since 0.1.17
+/// An accepted probe starts a stream even if it does not raise the match index.
+///
+/// A member that was unreachable may have missed nothing. Its next entries would otherwise wait for
+/// a heartbeat.
+///
+/// Hint: `handle_accepted` looks at the member's state even if `maybe_update` returns false.
+fn an_accepted_empty_probe_starts_a_stream(run: &mut Tester) -> Outcome {
+    let mut node = Driver::start(run, Level::Log, Setup::new(1, 2), &[])?;
+    let term = node.lead()?;
+    node.order(protocol::Input::ReportUnreachable(2))?;
+    node.settle()?;
+    node.deliver(accepted(2, 1, term, 1))?;
+    for index in [2, 3] {
+        node.call(proposal(4))?;
+        let why = format!(
+            "n2 had 1@1, was reported as unreachable, and acknowledged 1 again; then {index}@1 was \
+             proposed"
+        );
+        expect::some(&node.settle()?, &format!("an append with {index}@1"), &why, |m| {
+            m.entries.iter().any(|entry| entry.index == index)
+        })?;
+    }
+    Ok(())
+}
+
 // graded: 2AB after 2AB.accepted, chapter-2ab.md#how-tikv-does-it, since 0.1.4
 /// Members learn at once that an announced entry is committed, even with `skip_bcast_commit`.
 ///
@@ -88,7 +114,7 @@ fn the_commit_of_an_announced_entry_is_sent_at_once(run: &mut Tester) -> Outcome
     node.call(Input::AnnounceLast)?;
     node.settle()?;
     node.deliver(accepted(2, 1, term, 2))?;
-    let why = "n2 acknowledged the announced entry 2; `tell_commit` needs the old commit index, 1";
+    let why = "`skip_bcast_commit` is on, and n2 acknowledged the announced entry 2";
     expect::some(&node.settle()?, "commit=2 for n3", why, |m| (m.to, m.commit) == (3, 2)).map(drop)
 }
 

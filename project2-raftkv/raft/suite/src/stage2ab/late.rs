@@ -33,7 +33,8 @@ fn expect_sent(sent: &[Packet], indexes: &[u64], what: &str, why: &str) -> Outco
 ///
 /// They are still on their way.
 ///
-/// Hint: may an acknowledgement lower the next index? See `maybe_update`.
+/// Hint: may an acknowledgement lower the next index? See `maybe_update`. If it does not, look at
+/// the first entry that `maybe_send_append` reads.
 fn an_acknowledgement_repeats_no_entries(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = streaming(&lab, 8, 0)?;
@@ -43,7 +44,7 @@ fn an_acknowledgement_repeats_no_entries(run: &mut World) -> Outcome {
     let sent = node.tell(accepted(2, 1, 5, 2))?;
     expect::that(
         sent.iter().flat_map(|p| &p.msg.entries).all(|e| e.index > end),
-        "an acknowledgement moved the next index back",
+        "an entry was sent again after an acknowledgement",
         format!("the entries up to {end} were sent, and n2 acknowledged 2"),
         format!("sent: {}", show_all(&sent)),
     )
@@ -70,7 +71,7 @@ fn an_acknowledgement_frees_the_appends_that_it_covers(run: &mut World) -> Outco
     expect_sent(
         &node.tell(accepted(2, 1, 5, 3))?,
         &[],
-        "a repeated acknowledgement made room in the window",
+        "more entries were sent after a repeated acknowledgement",
         why,
     )
 }
@@ -96,15 +97,28 @@ fn an_unchanged_commit_index_is_not_sent(run: &mut World) -> Outcome {
 ///
 /// Hint: compare the refused base with the match index.
 fn a_refusal_of_acknowledged_entries_is_ignored(run: &mut World) -> Outcome {
+    ignores_late_refusal(run, 2)
+}
+
+// graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.17
+/// A leader also ignores a refusal whose base is the very entry that the member acknowledged last.
+///
+/// Hint: the entry at the match index is acknowledged, too. See `maybe_decrease`.
+fn a_refusal_of_the_match_index_is_ignored(run: &mut World) -> Outcome {
+    ignores_late_refusal(run, 3)
+}
+
+/// Checks that a refusal of this base causes no append, after the member has acknowledged 3.
+fn ignores_late_refusal(run: &mut World, base: u64) -> Outcome {
     let lab = Lab::new(run);
     let mut node = streaming(&lab, 8, 3)?;
     node.tell(accepted(2, 1, 5, 3))?;
-    let sent = node.tell(refused(2, 1, 5, 2, (1, 5)))?;
+    let sent = node.tell(refused(2, 1, 5, base, (1, 5)))?;
     expect_sent(
         &sent,
         &[],
-        "a late refusal made the leader go back",
-        "n2 acknowledged 3; then its refusal of base 2 arrived",
+        "entries were sent again after a late refusal",
+        &format!("n2 acknowledged 3; then its refusal of base {base} arrived"),
     )
 }
 
@@ -122,7 +136,7 @@ fn only_the_refusal_of_the_latest_probe_counts(run: &mut World) -> Outcome {
     let refusal = refused(2, 1, 5, 4, (2, 1));
     node.tell(refusal.clone())?;
     let why = "n2 refused base 4, and the leader went back; then the same refusal arrived again";
-    expect_sent(&node.tell(refusal)?, &[], "a repeated refusal caused another probe", why)
+    expect_sent(&node.tell(refusal)?, &[], "entries were sent again after a repeated refusal", why)
 }
 
 // graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.16
@@ -160,7 +174,7 @@ fn a_compacted_entry_is_not_a_storage_failure(run: &mut World) -> Outcome {
     let why = "its log starts after 8@2, and n2 refused an append with the hint 3@1";
     expect::that(
         answer.is_ok(),
-        "a compacted entry is treated as a failure of the storage",
+        "a leader returned an error for a valid refusal",
         why,
         notation::answer(&answer),
     )
@@ -204,7 +218,7 @@ fn a_new_leadership_has_room_for_proposals(run: &mut World) -> Outcome {
     let why = "n1 was deposed with an uncommitted proposal and elected again; this is its first proposal since";
     expect::that(
         answer.is_ok(),
-        "`uncommitted_size` has survived `reset`",
+        "a new leader refused its first proposal",
         why,
         notation::answer(&answer),
     )
@@ -229,7 +243,7 @@ fn a_heartbeat_answer_of_an_older_term_confirms_no_read(run: &mut World) -> Outc
     let why = "n1 leads term 5, and all answers since the read request have term 3";
     expect::that(
         node.reads.is_empty(),
-        "an answer of an older term confirmed a read",
+        "a read was released without an answer of the current term",
         why,
         "it released the read",
     )

@@ -284,7 +284,7 @@ fn late_refusals_do_no_harm(run: &mut World) -> Outcome {
                     status.progress.iter().find(|(id, _, _)| *id == 2).copied().unwrap_or_default();
                 expect::that(
                     matched == 4 && (1..=6).contains(&next),
-                    "a late refusal damages the leader's progress of a follower",
+                    "after a late refusal, match of n2 should be 4, and next between 1 and 6",
                     format!(
                         "n2 had acknowledged all 4 entries, then a refusal of {base} with hint {} arrived",
                         notation::at(hint.0, hint.1)
@@ -381,7 +381,7 @@ fn a_long_conflict_is_skipped_in_few_steps(run: &mut World) -> Outcome {
         net.expect_log(2, &log, &why)?;
         expect::that(
             appends <= 30,
-            "the leader goes back one entry at a time",
+            "the leader needed more than 30 appends to repair a log",
             why,
             format!("the leader sent {appends} appends until the logs agreed"),
         )?;

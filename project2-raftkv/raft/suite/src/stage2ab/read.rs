@@ -75,8 +75,21 @@ fn leader<'l>(lab: &'l Lab<'l>, size: u64) -> Outcome<(Node<'l>, ScriptedPeers)>
 ///
 /// Hint: one node is already a quorum.
 fn a_lone_node_reads_at_its_commit_index(run: &mut World) -> Outcome {
+    reads_alone(run, Setup::new(1, 1))
+}
+
+// graded: 2AB after 2AB.read_index, chapter-2ab.md#reads, since 0.1.17
+/// The only voter of a group releases a read without an answer from its learners.
+///
+/// Hint: let the quorum decide; see `confirm_reads`. `peers` and `progress` include the learners.
+fn a_single_voter_reads_without_its_learners(run: &mut World) -> Outcome {
+    reads_alone(run, Setup::new(1, 1).learners(&[2, 3]))
+}
+
+/// Checks that the only voter releases a read although no other node answers.
+fn reads_alone(run: &mut World, setup: Setup) -> Outcome {
     let lab = Lab::new(run);
-    let mut node = lab.node(Setup::new(1, 1))?;
+    let mut node = lab.node(setup)?;
     node.campaign()?;
     node.offer(b"some data")?;
     ask(&mut node, b"read")?;

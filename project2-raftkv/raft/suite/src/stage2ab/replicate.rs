@@ -6,7 +6,7 @@ use sim::failure::Outcome;
 use crate::harness::messages;
 use crate::harness::notation;
 use crate::harness::protocol::{RaftNode, Role};
-use crate::harness::world::{Lab, ScriptedPeers, Setup, World, expect};
+use crate::harness::world::{Lab, Node, ScriptedPeers, Setup, World, expect};
 
 holes::graded_tests!(RaftNode);
 
@@ -137,11 +137,32 @@ fn an_entry_on_a_majority_is_committed(run: &mut World) -> Outcome {
 /// Hint: your own durable copy counts like any other, and here it is a majority. See
 /// `maybe_commit`.
 fn a_lone_node_commits_by_itself(run: &mut World) -> Outcome {
+    lone_node_commits(run, |node| {
+        node.offer(b"one")?;
+        node.offer(b"two").map(drop)
+    })
+}
+
+// graded: 2AB after 2AB.maybe_commit, chapter-2ab.md#commit, since 0.1.17
+/// In a group of one, a write of several entries commits all of them.
+///
+/// No answer will arrive that could commit the rest.
+///
+/// Hint: the commit index moves to the majority's index in one step, however far that is. See
+/// `maybe_commit`.
+fn a_lone_node_commits_several_entries_at_once(run: &mut World) -> Outcome {
+    lone_node_commits(run, |node| {
+        let _ = node.propose(b"one")?;
+        node.offer(b"two").map(drop)
+    })
+}
+
+/// Checks that the only voter commits and applies "one" and "two" once `write` has stored them.
+fn lone_node_commits(run: &mut World, write: fn(&mut Node) -> Outcome) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1))?;
     node.campaign()?;
-    node.offer(b"one")?;
-    node.offer(b"two")?;
+    write(&mut node)?;
     expect::commit(&mut node, 3, "the only voter was elected, and two proposals are on its disk")?;
     let data: Vec<&[u8]> = node.executed.iter().map(|entry| &entry.data[..]).collect();
     expect::that(

@@ -96,6 +96,26 @@ fn entries_are_in_the_log_before_they_are_written(run: &mut World) -> Outcome {
     Ok(())
 }
 
+// graded: 2AB after 2AB.replace_after, chapter-2ab.md#replacing-entries, since 0.1.17
+/// An append keeps its base and all entries before it, even if they are not on disk yet.
+///
+/// Hint: count the entries from `offset` up to and including `prev_index`. See `replace_after`.
+fn an_append_keeps_the_unwritten_entries_up_to_its_base(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for base in [3, 2] {
+        let mut node = lab.node(Setup::new(1, 3).log(&[1]))?;
+        node.deliver(&append(2, 1, 2, (1, 1), entries(2, &[2, 2])).into())?;
+        let m = append(3, 1, 3, (base, 2), entries(base + 1, &[3]));
+        let got = notation::message(&m);
+        node.deliver(&m.into())?;
+        let why = format!("its log was [1@1 2..3@2] with only 1@1 on disk, and it got {got}");
+        let last = (base + 1, 3);
+        let text = format!("at last entry {}", notation::at(last.0, last.1));
+        expect::status(&mut node, &text, &why, |s| (s.last_index, s.last_term) == last)?;
+    }
+    Ok(())
+}
+
 // graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#replacing-entries
 /// Conflicting entries are replaced even if they are not on disk yet.
 ///
@@ -194,6 +214,30 @@ fn proposals_are_appended_all_or_none(run: &mut World) -> Outcome {
     node.deliver(&Message { entries, ..message(MessageType::MsgPropose, 2, 1, 0) }.into())?;
     let why = "`max_uncommitted_size` is 100, and 2@1 waits with 60 bytes; one message brought two proposals of 30 bytes";
     expect::status(&mut node, "at last entry 2@1", why, |s| s.last_index == 2)
+}
+
+// graded: 2AB after 2AB.propose, chapter-2ab.md#proposals, since 0.1.17
+/// The proposals of one message count as one: they are accepted together if no others are waiting,
+/// and then all their bytes are waiting.
+///
+/// Hint: `size_of` takes the whole slice. Use that size for the check and for `uncommitted_size`.
+fn all_proposals_of_a_message_count_as_waiting(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let setup = Setup::new(1, 1).learners(&[2]);
+    let mut node =
+        lab.node(setup.with(|c| (c.max_uncommitted_size, c.max_size_per_msg) = (100, 100)))?;
+    only_say(&mut node, Input::Campaign)?;
+    let entries = vec![entry(0, 0, &[b'x'; 60]); 2];
+    node.deliver(&Message { entries, ..message(MessageType::MsgPropose, 2, 1, 0) }.into())?;
+    let why = "`max_uncommitted_size` is 100; after 1@1, one message brought twice 60 bytes";
+    expect::status(&mut node, "at last entry 3@1", why, |s| s.last_index == 3)?;
+    let answer = node.propose(&[b'x'; 10])?;
+    expect::that(
+        answer.is_err(),
+        "a proposal beyond the limit was accepted",
+        format!("{why}; then 10 more bytes were proposed"),
+        notation::answer(&answer),
+    )
 }
 
 // graded: 2AB after 2AB.send_append, chapter-2ab.md#replication

@@ -4,7 +4,7 @@ use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 
 use crate::harness::messages::{
-    append, entries, heartbeat, of_kind, refused, request_vote, show_all, vote,
+    accepted, append, entries, entry, heartbeat, of_kind, refused, request_vote, show_all, vote,
 };
 use crate::harness::notation;
 use crate::harness::protocol::RaftNode;
@@ -36,6 +36,23 @@ fn a_vote_waits_in_every_ready_until_it_is_durable(run: &mut World) -> Outcome {
         expect_vote_waits(&node.begin_write(request_vote(2, 1, 5, (0, 0)))?, why)?;
     }
     Ok(())
+}
+
+// graded: 2AC after 2AC.ready, chapter-2ac.md#what-waits-for-the-disk, since 0.1.17
+/// An answer in a new term waits until that term is durable, even if the node has not voted in it.
+///
+/// After a crash, the node could otherwise follow an older leader than the one that it confirmed.
+///
+/// Hint: compare both the term and the vote with `durable`.
+fn an_answer_waits_until_its_term_is_durable(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let taken = lab.node(Setup::new(1, 3).term(4))?.begin_write(heartbeat(2, 1, 5, 0))?;
+    expect::that(
+        taken.messages.is_empty(),
+        "a message may leave before its term is durable",
+        "its disk holds term 4 without a vote, and it got a heartbeat of term 5",
+        format!("to be sent at once: {}", show_all(&taken.messages)),
+    )
 }
 
 // graded: 2AC after 2AC.on_persist, chapter-2ac.md#several-writes-at-once, since 0.1.4
@@ -137,8 +154,34 @@ fn applied_proposals_make_room_for_new_ones(run: &mut World) -> Outcome {
     let answer = node.propose(&[0; 80])?;
     expect::that(
         answer.is_ok(),
-        "the bytes of an applied proposal were not released",
+        "a leader refused a proposal although no other one is waiting",
         "the only earlier proposal is committed and applied",
+        notation::answer(&answer),
+    )
+}
+
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#taking-and-advancing, since 0.1.17
+/// Applying the entries of an earlier leader makes no room for proposals.
+///
+/// They have never counted towards this leader's limit.
+///
+/// Hint: `raft.own_size` leaves out inherited entries, and `size_of` does not.
+fn inherited_entries_make_no_room_for_proposals(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let setup = Setup::new(1, 3).entries(vec![entry(1, 1, &[0; 80])]);
+    let mut node =
+        lab.node(setup.with(|c| (c.max_uncommitted_size, c.max_size_per_msg) = (100, 100)))?;
+    node.campaign()?;
+    node.tell(vote(2, 1, 2, true))?;
+    node.offer(&[0; 80])?;
+    node.tell(accepted(2, 1, 2, 2))?;
+    expect::handed_out(&node, 2, "n1 leads with [1@1 2..3@2], and n2 acknowledged 2")?;
+    let answer = node.propose(&[0; 80])?;
+    expect::that(
+        answer.is_err(),
+        "a proposal beyond the limit was accepted",
+        "the limit is 100 bytes; the inherited 1@1 is applied, the leader's own 3@2 waits with 80 \
+         bytes, and 80 more were proposed",
         notation::answer(&answer),
     )
 }

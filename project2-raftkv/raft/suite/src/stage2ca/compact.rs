@@ -27,13 +27,27 @@ fn compact(node: &mut Node, index: u64) -> Outcome {
 /// Hint: after a compaction, an entry's index is no longer its position in the list. The entry at
 /// the given index goes, too.
 fn compaction_removes_only_entries_up_to_its_index(run: &mut World) -> Outcome {
+    compacts_at(run, &[5, 6, 12, 19])
+}
+
+// graded: 2CA after 2CA.compact, chapter-2c.md#snapshots, since 0.1.17
+/// A log can be compacted up to its last entry, and then continues after it.
+///
+/// Hint: only an index *after* the last entry is an error. No entry remains, so keep the index and
+/// the term of the last one.
+fn a_whole_log_can_be_compacted(run: &mut World) -> Outcome {
+    compacts_at(run, &[20])
+}
+
+/// Compacts a log of 20 entries up to each of these indexes in turn, and checks what remains.
+fn compacts_at(run: &mut World, cuts: &[u64]) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 1))?;
     node.campaign()?;
     for _ in 0..19 {
         node.offer(b"some data")?;
     }
-    for cut in [5, 6, 12, 19] {
+    for &cut in cuts {
         compact(&mut node, cut)?;
         let why = format!("a log of 20 entries, all applied, was compacted up to {cut}");
         let before = node.log(cut, cut + 1)?;
@@ -64,7 +78,7 @@ fn compaction_removes_only_entries_up_to_its_index(run: &mut World) -> Outcome {
         })?;
     }
     node.offer(b"one more")?;
-    expect::commit(&mut node, 21, "a log was compacted up to 19, then a proposal was made")
+    expect::commit(&mut node, 21, "a log of 20 entries was compacted, then a proposal was made")
 }
 
 // graded: 2CA after 2CA.compact, chapter-2c.md#snapshots

@@ -1,10 +1,10 @@
 //! Duties of the snapshot code that only the seams show in this stage.
 
-use proto::eraftpb::MessageType;
+use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 
 use crate::harness::hooks::{Driver, Input, Seams, Setting, Tester};
-use crate::harness::messages::{Packet, install, message, snapshot};
+use crate::harness::messages::{Packet, append, entries, install, message, snapshot};
 use crate::harness::protocol::{self, Level};
 use crate::harness::world::{Setup, expect};
 
@@ -67,16 +67,33 @@ fn a_snapshot_is_durable_with_its_ready(run: &mut Tester) -> Outcome {
     let why = "a snapshot up to 5@2 replaced [1..9@1], of which 2 were committed";
     expect::that(
         !node.flag(Input::IsDurable(3))?,
-        "`RaftLog::restore` counts replaced entries as durable",
+        "entries that a snapshot has replaced count as durable",
         why,
         "`persisted` is above 2 before the snapshot is written",
     )?;
     node.settle()?;
     expect::that(
         node.flag(Input::IsDurable(5))?,
-        "`on_persist_ready` does not count a snapshot as durable",
+        "a written snapshot does not count as durable",
         why,
         "`persisted` is below 5 after all Readys are durable",
+    )
+}
+
+// graded: 2CA after 2CA.log_restore, chapter-2ac.md#several-writes-at-once, since 0.1.17
+/// Committed entries that were never written do not become durable when a snapshot arrives.
+///
+/// Hint: `RaftLog::restore` may lower `persisted`, but never raises it. The commit index can be
+/// above it.
+fn an_unwritten_snapshot_makes_no_entry_durable(run: &mut Tester) -> Outcome {
+    let mut node = Driver::start(run, Level::Node, Setup::new(1, 3), &[Setting::RawNode])?;
+    node.deliver(Message { commit: 2, ..append(2, 1, 3, (0, 0), entries(1, &[1, 1])) })?;
+    node.deliver(install(2, 1, 3, snapshot(5, 2, &[1, 2, 3], b"state")))?;
+    expect::that(
+        !node.flag(Input::IsDurable(1))?,
+        "entries count as durable although nothing was written",
+        "n1 got the committed [1..2@1], then a snapshot up to 5@2, and no Ready was taken",
+        "`persisted` is above 0",
     )
 }
 

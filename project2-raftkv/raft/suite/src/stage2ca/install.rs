@@ -274,7 +274,7 @@ fn a_snapshot_brings_its_configuration(run: &mut World) -> Outcome {
         .collect();
     expect::that(
         asked == [3, 4].into(),
-        "a node does not use the members in the snapshot",
+        "a candidate did not ask exactly the other voters of its snapshot",
         why,
         format!("it asked {asked:?} for their votes"),
     )?;
@@ -291,6 +291,28 @@ fn a_snapshot_brings_its_configuration(run: &mut World) -> Outcome {
         "n1 sent n2 a snapshot up to 11; its members are n1, n3 and n4",
         format!("the log of n2 ends at {last}"),
     )
+}
+
+// graded: 2CA after 2CA.restore, chapter-2c.md#the-followers-four-cases, since 0.1.17
+/// A snapshot that does not replace the log does not replace the members either.
+///
+/// The node applies its own entries instead, and the changes of members among them.
+///
+/// Hint: call `set_conf` only when you know that the snapshot will be installed.
+fn a_snapshot_that_is_not_installed_keeps_the_members(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for index in [1, 3] {
+        let mut node = lab.node(Setup::new(1, 3).log(&[1, 1, 1]).applied(2))?;
+        node.tell(install(2, 1, 2, snapshot(index, 1, &[1, 2, 4], b"x")))?;
+        let why = format!(
+            "its group is n1 to n3, and its log [1..3@1]; it got a snapshot up to {index}@1 with \
+             the members n1, n2 and n4, and then it campaigned"
+        );
+        expect::some(&node.campaign()?, "a vote request to n3", &why, |m| {
+            m.msg_type() == MessageType::MsgRequestVote && m.to == 3
+        })?;
+    }
+    Ok(())
 }
 
 // graded: 2CA after 2CA.log_restore, chapter-2c.md#the-followers-four-cases

@@ -47,6 +47,21 @@ fn a_late_compaction_changes_nothing(run: &mut World) -> Outcome {
 /// Hint: which index does `become_snapshot` get? `handle_accepted` and `maybe_decrease` (stage 2AB)
 /// must respect it.
 fn a_leader_waits_for_exactly_the_index_of_its_snapshot(run: &mut World) -> Outcome {
+    snapshot_wait_ends_with(run, 10)
+}
+
+// graded: 2CA after 2CA.send_snapshot, chapter-2c.md#snapshots, since 0.1.17
+/// An acknowledgement beyond the snapshot's index also ends the wait for that snapshot.
+///
+/// A member that has got further by itself answers the snapshot with its commit index.
+///
+/// Hint: `handle_accepted` (stage 2AB) asks whether the match index has *reached* the snapshot's.
+fn an_acknowledgement_beyond_a_snapshot_ends_the_wait(run: &mut World) -> Outcome {
+    snapshot_wait_ends_with(run, 11)
+}
+
+/// Checks that a leader which has sent a snapshot at 10 waits until this index is acknowledged.
+fn snapshot_wait_ends_with(run: &mut World, acknowledged: u64) -> Outcome {
     let lab = Lab::new(run);
     let mut node =
         lab.node(Setup::new(1, 2).snapshot(8, 2, b"state").log(&[4, 4, 4]).applied(10))?;
@@ -59,24 +74,22 @@ fn a_leader_waits_for_exactly_the_index_of_its_snapshot(run: &mut World) -> Outc
         MessageType::MsgSnapshot,
         "n2 needs compacted entries",
     )?;
-    for (late, handler) in [(refusal, "maybe_decrease"), (accepted(2, 1, 5, 8), "handle_accepted")]
-    {
-        let why =
-            format!("it sent a snapshot at 10; then `{handler}` got {}", notation::message(&late));
+    for late in [refusal, accepted(2, 1, 5, 8)] {
+        let why = format!("it sent a snapshot at 10; then it got {}", notation::message(&late));
         let sent = node.tell(late)?;
         expect::that(
             sent.is_empty(),
-            "the wait for a snapshot ended before its index was acknowledged",
+            "a leader sent a message to a member that has not acknowledged its snapshot",
             why,
             show_all(&sent),
         )?;
     }
-    let mut sent = node.tell(accepted(2, 1, 5, 10))?;
+    let mut sent = node.tell(accepted(2, 1, 5, acknowledged))?;
     sent.extend(node.tell(message(MessageType::MsgHeartbeatResponse, 2, 1, 5))?);
     expect::some(
         &sent,
         "an append",
-        "n2 acknowledged the snapshot at 10, and the log ends at 12",
+        &format!("n2 got a snapshot at 10 and acknowledged {acknowledged}; the log ends at 12"),
         |m| m.msg_type() == MessageType::MsgAppend,
     )
     .map(drop)
@@ -91,10 +104,24 @@ fn a_snapshot_needs_a_sync(run: &mut World) -> Outcome {
     let taken = lab.node(Setup::new(1, 3).term(5))?.begin_write(snapshot_at(9))?;
     expect::that(
         taken.must_sync,
-        "`RawNode::ready` requests no sync for a snapshot",
+        "a Ready with a snapshot does not have `must_sync` set",
         "a snapshot arrived without a change of term or vote",
         taken.show(),
     )
+}
+
+// graded: 2CA after 2CA.log_restore, chapter-2ac.md#taking-and-advancing, since 0.1.17
+/// If a driver drops a Ready with a snapshot, the next one has that snapshot again.
+///
+/// Hint: `RawNode::ready` (stage 2AC) copies the snapshot. Only `stored` takes it out of the
+/// unstable part.
+fn a_dropped_ready_loses_no_snapshot(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    let mut node = lab.node(Setup::new(1, 3))?;
+    node.deliver(&snapshot_at(9).into())?;
+    node.take()?;
+    node.settle()?;
+    expect_installed(&node, 9, "a snapshot arrived, its Ready was dropped, and the next was stored")
 }
 
 // graded: 2CA after 2CA.log_restore, chapter-2c.md#beyond-the-paper, since 0.1.4

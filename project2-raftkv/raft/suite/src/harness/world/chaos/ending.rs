@@ -13,11 +13,7 @@ const TIMEOUTS: u64 = 30;
 
 impl Chaos<'_> {
     pub(super) fn end(&mut self) -> Outcome<Coverage> {
-        let patience = TIMEOUTS * 20 * TICK;
-        let healed = self.now;
-        self.until("no leader is elected although everything is healed", healed + patience, |c| {
-            c.leader().is_some_and(|leader| c.all(|status| status.leader == leader))
-        })?;
+        self.agree_on_a_leader()?;
         if self.lab.level() != Level::Election {
             self.prove()?;
             self.same_logs()?;
@@ -27,6 +23,22 @@ impl Chaos<'_> {
         self.coverage.reads_released = self.monitors.reads.released;
         self.coverage.changes = self.monitors.groups.changes;
         Ok(std::mem::take(&mut self.coverage))
+    }
+
+    /// Waits until the group has a leader, and all members know it.
+    fn agree_on_a_leader(&mut self) -> Outcome {
+        let deadline = self.now + TIMEOUTS * 20 * TICK;
+        loop {
+            let missing = match self.leader() {
+                Some(leader) if self.all(|status| status.leader == leader) => return Ok(()),
+                Some(_) => "not all nodes know the leader although everything is healed",
+                None => "no leader is elected although everything is healed",
+            };
+            if self.now > deadline {
+                return Err(self.stuck(missing, deadline));
+            }
+            self.next()?;
+        }
     }
 
     /// Proposes an entry that all nodes must apply. That also decides all earlier proposals.
