@@ -3,7 +3,9 @@
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 
+use super::vote::asks;
 use crate::harness::messages::{heartbeat, message, of_kind, show_all, vote};
+use crate::harness::notation;
 use crate::harness::protocol::{RaftNode, Role};
 use crate::harness::world::{Lab, Setup, World, expect};
 
@@ -25,6 +27,24 @@ fn a_follower_ignores_an_old_order_to_campaign(run: &mut World) -> Outcome {
     expect::status(&mut node, "a follower of n2 in term 5", why, |s| {
         s.role == Role::Follower && s.term == 5 && s.leader == 2
     })
+}
+
+// graded: 2AA after 2AA.follow, chapter-2aa.md#votes, since 0.1.17
+/// A node that knows the leader of its term grants no new vote in it, but repeats its earlier one.
+///
+/// The election is over, so another candidate cannot win it.
+///
+/// Hint: the vote is free only while both `vote` and `leader_id` are 0. The candidate that already
+/// has the vote needs no free one.
+fn a_follower_with_a_leader_grants_no_new_vote(run: &mut World) -> Outcome {
+    let lab = Lab::new(run);
+    for (voted, asking, expected) in [(0, 3, false), (2, 2, true)] {
+        let mut node = lab.node(Setup::new(1, 3).term(4).vote(voted))?;
+        node.tell(heartbeat(2, 1, 4, 0))?;
+        let why = format!("it follows n2 in term 4, and had voted for {}", notation::node(voted));
+        asks(&mut node, asking, 4, expected, &why)?;
+    }
+    Ok(())
 }
 
 // graded: 2AA after 2AA.vote_response, chapter-2aa.md#elections

@@ -22,7 +22,14 @@ fn granted(sent: &[Packet], to: u64, term: u64, why: &str) -> Outcome<bool> {
     Ok(!m.reject)
 }
 
-fn asks(node: &mut Node, candidate: u64, term: u64, expected: bool, why: &str) -> Outcome {
+/// Checks whether the node grants its vote to a candidate with an empty log.
+pub(super) fn asks(
+    node: &mut Node,
+    candidate: u64,
+    term: u64,
+    expected: bool,
+    why: &str,
+) -> Outcome {
     let sent = node.tell(request_vote(candidate, node.id, term, (0, 0)))?;
     let seen = granted(&sent, candidate, term, why)?;
     let yes = |granted: bool| if granted { "granted" } else { "refused" };
@@ -79,24 +86,6 @@ fn a_node_votes_once_a_term(run: &mut World) -> Outcome {
         asks(&mut node, 3, 2, true, "in term 2 it had voted for n3 and then refused others")?;
     }
     expect::status(&mut node, "voting for n3", "it had voted for n3 in term 2", |s| s.vote == 3)
-}
-
-// graded: 2AA after 2AA.follow, chapter-2aa.md#votes, since 0.1.17
-/// A node that knows the leader of its term grants no new vote in it, but repeats its earlier one.
-///
-/// The election is over, so another candidate cannot win it.
-///
-/// Hint: the vote is free only while both `vote` and `leader_id` are 0. The candidate that already
-/// has the vote needs no free one.
-fn a_follower_with_a_leader_grants_no_new_vote(run: &mut World) -> Outcome {
-    let lab = Lab::new(run);
-    for (voted, asking, expected) in [(0, 3, false), (2, 2, true)] {
-        let mut node = lab.node(Setup::new(1, 3).term(4).vote(voted))?;
-        node.tell(heartbeat(2, 1, 4, 0))?;
-        let why = format!("it follows n2 in term 4, and had voted for {}", notation::node(voted));
-        asks(&mut node, asking, 4, expected, &why)?;
-    }
-    Ok(())
 }
 
 // graded: 2AA after 2AA.follow, chapter-2aa.md#votes

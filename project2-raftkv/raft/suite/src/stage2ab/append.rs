@@ -302,7 +302,7 @@ fn a_conflict_lowers_the_durable_index(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log, since 0.1.17
+// graded: 2AB after 2AB.maybe_append, chapter-2ab.md#the-log, since 0.1.17
 /// Durable entries that an append repeats stay durable.
 ///
 /// They are not written again, so no finished write would ever raise the durable index for them.

@@ -229,7 +229,7 @@ fn all_proposals_of_a_message_count_as_waiting(run: &mut World) -> Outcome {
     only_say(&mut node, Input::Campaign)?;
     let entries = vec![entry(0, 0, &[b'x'; 60]); 2];
     node.deliver(&Message { entries, ..message(MessageType::MsgPropose, 2, 1, 0) }.into())?;
-    let why = "`max_uncommitted_size` is 100; after 1@1, one message brought twice 60 bytes";
+    let why = "the limit is 100 bytes; after 1@1, one message brought two proposals of 60 bytes";
     expect::status(&mut node, "at last entry 3@1", why, |s| s.last_index == 3)?;
     let answer = node.propose(&[b'x'; 10])?;
     expect::that(
