@@ -1,8 +1,9 @@
-//! The parts that the tests stand on: protocols, worlds and the rows of a store.
+//! The parts that the tests stand on: protocols, worlds, the rows of a store and a model of it.
 //!
 //! You can skip this folder. The graded tests are in the folders of the stages.
 
 pub mod cluster;
+pub(crate) mod model;
 pub mod play;
 pub mod protocol;
 pub mod rows;

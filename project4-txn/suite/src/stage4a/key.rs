@@ -17,7 +17,6 @@ holes::graded_tests!(Txn);
 ///
 /// Hint: `lock_key` does all this. A version adds eight bytes for its timestamp.
 fn the_key_encoding_matches_tikv_byte_for_byte(run: &mut World) -> Outcome {
-    let mut store = Store::in_memory(run)?;
     let full = [b'x', 1, 2, 3, 4, 5, 6, 7, 8, 255, 0, 0, 0, 0, 0, 0, 0, 0, 247];
     let nine = [b'x', 1, 2, 3, 4, 5, 6, 7, 8, 255, 9, 0, 0, 0, 0, 0, 0, 0, 248];
     let cases: [(&[u8], &[u8]); 6] = [
@@ -28,7 +27,25 @@ fn the_key_encoding_matches_tikv_byte_for_byte(run: &mut World) -> Outcome {
         (&[1, 2, 3, 4, 5, 6, 7, 8, 9], &nine),
         (&[0, 255, 0], &[b'x', 0, 255, 0, 0, 0, 0, 0, 0, 250]),
     ];
-    for (key, right) in cases {
+    expect_encodings(run, &cases)
+}
+
+// graded: 4A after 4A.key, since 0.1.17, chapter-4a.md#engine-keys
+/// Each full group of a long key is followed by its own marker.
+///
+/// Hint: the rule for the first eight bytes also holds for the next eight.
+fn every_group_of_a_long_key_has_its_marker(run: &mut World) -> Outcome {
+    let cases: [(&[u8], &[u8]); 2] = [
+        (b"aaaaaaaabbbbbbbb", b"xaaaaaaaa\xffbbbbbbbb\xff\0\0\0\0\0\0\0\0\xf7"),
+        (b"aaaaaaaabbbbbbbbccccccccd", b"xaaaaaaaa\xffbbbbbbbb\xffcccccccc\xffd\0\0\0\0\0\0\0\xf8"),
+    ];
+    expect_encodings(run, &cases)
+}
+
+/// Checks the engine keys of a lock and of a version. Each case has a key and that of its lock.
+fn expect_encodings(run: &mut World, cases: &[(&[u8], &[u8])]) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    for &(key, right) in cases {
         let seen = store.keys(key, 7)?;
         if seen.lock != right {
             let what = format!("the engine key of the lock of {} is wrong", show(key));

@@ -29,6 +29,14 @@ fn fail(store: &mut Store, request: &CommitRequest, why: &str) -> Outcome {
     Err(wrong(what, "`retryable`, with a text", show(&response)))
 }
 
+/// Passes if a store with these rows refuses to commit `k` for transaction 10, and stays unchanged.
+fn refuses(run: &mut World, there: &[Row], why: &str) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load(there.iter().cloned())?;
+    fail(&mut store, &commit(10, 15, &[b"k"]), why)?;
+    expect_rows(&mut store, "after a refused commit", there)
+}
+
 fn show(response: &CommitResponse) -> String {
     show_error(response.error.as_ref())
 }
@@ -125,21 +133,37 @@ fn a_commit_that_comes_twice_is_done_once(run: &mut World) -> Outcome {
 ///
 /// Another client may have rolled it back. The owner must learn that nothing was written.
 fn a_commit_after_the_rollback_fails(run: &mut World) -> Outcome {
-    let mut store = Store::in_memory(run)?;
-    let there = [rolled_back(b"k", 10), committed(b"k", 3, 5, b"old")];
-    store.load(there.clone())?;
-    fail(&mut store, &commit(10, 15, &[b"k"]), "it was rolled back")?;
-    expect_rows(&mut store, "after a refused commit", &there)
+    refuses(run, &[rolled_back(b"k", 10), committed(b"k", 3, 5, b"old")], "it was rolled back")
 }
 
 // graded: 4B after 4B.commit, chapter-4b.md#commit
 /// A commit neither commits nor removes the lock of another transaction.
 fn a_commit_leaves_the_lock_of_another_transaction(run: &mut World) -> Outcome {
-    let mut store = Store::in_memory(run)?;
-    let there = [locked(b"k", b"k", 9, b"other")];
-    store.load(there.clone())?;
-    fail(&mut store, &commit(10, 15, &[b"k"]), "9 holds the key")?;
-    expect_rows(&mut store, "after a refused commit", &there)
+    refuses(run, &[locked(b"k", b"k", 9, b"other")], "9 holds the key")
+}
+
+// graded: 4B after 4B.commit, since 0.1.17, chapter-4b.md#late-commits
+/// A commit fails if a younger transaction holds the key, unless it only repeats an earlier one.
+///
+/// That lock shows only that this transaction has none here. It may have been rolled back.
+///
+/// Hint: only the transaction's own record shows that it has committed.
+fn a_commit_fails_at_the_lock_of_a_younger_transaction(run: &mut World) -> Outcome {
+    let younger = || locked(b"k", b"k", 11, b"other");
+    refuses(run, &[younger()], "11 holds the key")?;
+    refuses(run, &[rolled_back(b"k", 10), younger()], "it was rolled back, and 11 holds the key")
+}
+
+// graded: 4B after 4B.commit, since 0.1.17, chapter-4b.md#late-commits
+/// A commit fails if only a younger transaction has committed the key.
+///
+/// Hint: a record belongs to the transaction in its `start_ts`, wherever it lies.
+fn a_younger_commit_does_not_count_as_a_repeated_one(run: &mut World) -> Outcome {
+    for at in [14, 15, 16] {
+        let why = format!("the commit at {at} belongs to 12");
+        refuses(run, &[committed(b"k", 12, at, b"other")], &why)?;
+    }
+    Ok(())
 }
 
 // graded: 4B after 4B.commit, chapter-4b.md#late-commits
@@ -210,6 +234,39 @@ fn a_commit_below_min_commit_ts_is_refused(run: &mut World) -> Outcome {
     succeed(&mut store, &commit(10, 20, &[b"k"]))
 }
 
+// graded: 4B after 4B.commit, since 0.1.17, chapter-4b.md#promises-and-overlaps
+/// A commit above its lock's `min_commit_ts` has the timestamp of the request.
+///
+/// The `min_commit_ts` is only a lower bound. All keys of a transaction commit at one timestamp.
+fn a_commit_above_min_commit_ts_keeps_its_timestamp(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let lock = Lock { min_commit: 20, ..Lock::put(b"k", 10, TTL, b"v") };
+    store.load([Row::Lock(b"k".to_vec(), lock)])?;
+    succeed(&mut store, &commit(10, 25, &[b"k"]))?;
+    expect_rows(&mut store, "after a commit at 25", &[committed(b"k", 10, 25, b"v")])
+}
+
+// graded: 4B after 4B.commit, since 0.1.17, chapter-4b.md#commit
+/// If several keys of a request cannot be committed, the answer has the error of the first one.
+///
+/// After `commit_ts_expired`, the client tries again. After another error, it stops.
+fn a_commit_reports_its_first_bad_key(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let lock = Lock { min_commit: 20, ..Lock::put(b"b", 10, TTL, b"v") };
+    store.load([Row::Lock(b"b".to_vec(), lock)])?;
+    let cases: [([&[u8]; 2], &str, &str); 2] = [
+        ([b"a", b"b"], "retryable", "a has no lock, and b has promised 20"),
+        ([b"b", b"c"], "commit_ts_expired", "b has promised 20, and c has no lock"),
+    ];
+    for (keys, right, why) in cases {
+        let seen = show(&store.call(&commit(10, 15, &keys))?);
+        if !seen.starts_with(right) {
+            return Err(wrong(format!("a commit at 15 has the wrong error: {why}"), right, seen));
+        }
+    }
+    Ok(())
+}
+
 // graded: 4B after 4B.commit, chapter-4b.md#commit
 /// A commit at or before the start of its transaction is refused.
 fn a_commit_is_after_its_start(run: &mut World) -> Outcome {
@@ -238,13 +295,27 @@ fn a_commit_preserves_an_overlapped_rollback(run: &mut World) -> Outcome {
         vec![Row::Lock(b"k".to_vec(), knowing)],
         vec![locked(b"k", b"k", 10, b"v"), rolled_back(b"k", 20)],
     ] {
-        store.anew()?;
-        store.load(there)?;
-        succeed(&mut store, &commit(10, 20, &[b"k"]))?;
-        let write = Write { overlapped: true, ..Write::put(10, b"v") };
-        expect_rows(&mut store, "after a commit at 20", &[Row::Write(b"k".to_vec(), 20, write)])?;
+        overlaps_a_rollback(&mut store, &there)?;
     }
     Ok(())
+}
+
+// graded: 4B after 4B.commit, since 0.1.17, chapter-4b.md#promises-and-overlaps
+/// A commit record has the flag for a rollback if its timestamp is anywhere in `rollback_ts`.
+///
+/// Several transactions may have been rolled back while the lock was held.
+fn a_commit_finds_its_timestamp_among_several_rollbacks(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let knowing = Lock { rollbacks: vec![18, 20, 22], ..Lock::put(b"k", 10, TTL, b"v") };
+    overlaps_a_rollback(&mut store, &[Row::Lock(b"k".to_vec(), knowing)])
+}
+
+/// Passes if a commit at 20 turns these rows into one record, with the flag for a rollback.
+fn overlaps_a_rollback(store: &mut Store, there: &[Row]) -> Outcome {
+    store.reload(there)?;
+    succeed(store, &commit(10, 20, &[b"k"]))?;
+    let write = Write { overlapped: true, ..Write::put(10, b"v") };
+    expect_rows(store, "after a commit at 20", &[Row::Write(b"k".to_vec(), 20, write)])
 }
 
 // graded: 4B after 4B.commit, chapter-4b.md#commit

@@ -181,6 +181,25 @@ fn an_irrelevant_lock_does_not_block_a_read(run: &mut World) -> Outcome {
     expect(&mut store, &knowing, &Right::Value(b"v"), "the client has already checked 60")
 }
 
+// graded: 4B after 4B.blocks, since 0.1.17, chapter-4b.md#locks-that-do-not-block
+/// A read ignores the locks of exactly those transactions that are in its `resolved_locks`.
+///
+/// A client collects the transactions that it has checked, so the list may have none or several.
+///
+/// Hint: look for the lock's owner in the whole of `bypass`.
+fn a_read_bypasses_only_the_transactions_that_it_names(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([committed(b"k", 50, 54, b"v"), locked(b"k", b"primary", 60, b"w")])?;
+    for (resolved_locks, right) in
+        [(vec![58, 62], Right::LockedBy(60)), (vec![58, 60, 62], Right::Value(b"v"))]
+    {
+        let why = format!("60 holds it, and the client has checked {resolved_locks:?}");
+        let context = Some(Context { resolved_locks, ..Default::default() });
+        expect(&mut store, &GetRequest { context, ..get(b"k", 100) }, &right, &why)?;
+    }
+    Ok(())
+}
+
 // graded: 4B after 4B.blocks, since 0.1.1, chapter-4b.md#more-reads
 /// A read returns the value in a lock if the client knows that its owner is committed.
 ///

@@ -8,6 +8,7 @@ mod commit;
 mod execute;
 mod gc;
 mod get;
+mod model;
 mod order;
 mod own_commit;
 mod pessimistic;
@@ -29,6 +30,7 @@ pub fn tests() -> Vec<Test<Txn>> {
         execute::tests(),
         shared_keys::tests(),
         read_errors::tests(),
+        model::tests(),
         bank::tests(),
         pessimistic::tests(),
         own_commit::tests(),

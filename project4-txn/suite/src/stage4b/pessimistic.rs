@@ -236,18 +236,57 @@ fn a_pessimistic_prewrite_replaces_the_lock(run: &mut World) -> Outcome {
 /// snapshots.
 fn a_prewrite_keeps_the_promises_of_its_lock(run: &mut World) -> Outcome {
     for (promised, asked) in [(30, 25), (25, 30)] {
-        let mut store = Store::in_memory(run)?;
         let own = Lock { min_commit: promised, rollbacks: vec![22], ..held(10, 20) };
-        store.load([Row::Lock(b"k".to_vec(), own)])?;
         let request =
             PrewriteRequest { min_commit_ts: asked, ..pessimistic(10, &[put(b"k", b"v")]) };
-        expect_ok("the prewrite of a locked key", &store.call(&request)?.errors)?;
         let lock = Lock::put(b"k", 10, TTL, b"v");
         let lock = Lock { for_update: 20, min_commit: 30, rollbacks: vec![22], ..lock };
         let when = format!("after a prewrite with min_commit_ts {asked} of a lock with {promised}");
-        expect_rows(&mut store, &when, &[Row::Lock(b"k".to_vec(), lock)])?;
+        replaces(run, own, &request, lock, &when)?;
     }
     Ok(())
+}
+
+// graded: 4B after 4B.prewrite, chapter-4b.md#replacing-a-lock, since 0.1.17
+/// A new lock has the request's time to live, if that is longer than the replaced lock's.
+///
+/// The time counts from the transaction's start, so a slow client asks for more when it prewrites.
+fn a_prewrite_can_extend_the_time_to_live_of_its_lock(run: &mut World) -> Outcome {
+    let request = PrewriteRequest { lock_ttl: 9_000, ..pessimistic(10, &[put(b"k", b"v")]) };
+    let right = Lock { for_update: 20, ..Lock::put(b"k", 10, 9_000, b"v") };
+    let when = "after a prewrite with a ttl of 9000 of a lock with 3000";
+    replaces(run, held(10, 20), &request, right, when)
+}
+
+// graded: 4B after 4B.prewrite, chapter-4b.md#replacing-a-lock, since 0.1.17
+/// A new lock has the request's primary, `for_update_ts` and `txn_size`, not the replaced lock's.
+///
+/// A pessimistic transaction can change its primary until it prewrites. A reader that follows the
+/// old primary would ask the wrong key for the transaction's status.
+///
+/// Hint: build the lock from the request. Take only the promises from `own`.
+fn a_prewrite_replaces_the_other_fields_of_its_lock(run: &mut World) -> Outcome {
+    let request = PrewriteRequest {
+        primary_lock: "p".into(),
+        txn_size: 3,
+        ..pessimistic(10, &[put(b"k", b"v")])
+    };
+    let right = Lock { for_update: 20, txn_size: 3, ..Lock::put(b"p", 10, TTL, b"v") };
+    replaces(run, held(10, 15), &request, right, "after a prewrite that names a new primary")
+}
+
+/// Passes if the request turns `own`, the lock on `k`, into `right`.
+fn replaces(
+    run: &mut World,
+    own: Lock,
+    request: &PrewriteRequest,
+    right: Lock,
+    when: &str,
+) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([Row::Lock(b"k".to_vec(), own)])?;
+    expect_ok("the prewrite of a locked key", &store.call(request)?.errors)?;
+    expect_rows(&mut store, when, &[Row::Lock(b"k".to_vec(), right)])
 }
 
 // graded: 4B after 4B.prewrite, chapter-4b.md#replacing-a-lock

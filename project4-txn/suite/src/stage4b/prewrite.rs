@@ -166,13 +166,26 @@ fn a_commit_after_the_start_is_a_conflict(run: &mut World) -> Outcome {
 // graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
 /// Commits before the start of a transaction, and rollbacks at any time, do not block its prewrite.
 fn a_commit_before_the_start_is_not_a_conflict(run: &mut World) -> Outcome {
+    passes_a_rollback(run, 120)
+}
+
+// graded: 4B after 4B.prewrite, since 0.1.17, chapter-4b.md#prewrite
+/// The rollback of an older transaction does not block a prewrite.
+///
+/// Hint: `seek_write` also returns records below its timestamp. Whose rollback has it found?
+fn an_older_rollback_is_not_a_conflict(run: &mut World) -> Outcome {
+    passes_a_rollback(run, 95)
+}
+
+/// Passes if transaction 100 locks a key that has a commit at 90 and the rollback of `other`.
+fn passes_a_rollback(run: &mut World, other: u64) -> Outcome {
     let mut store = Store::in_memory(run)?;
-    let there = [committed(b"k", 80, 90, b"v"), rolled_back(b"k", 120)];
+    let there = [committed(b"k", 80, 90, b"v"), rolled_back(b"k", other)];
     store.load(there.clone())?;
     succeed(&mut store, &prewrite(100, &[put(b"k", b"w")]))?;
     let [a, b] = there;
     let right = [a, b, locked(b"k", b"k", 100, b"w")];
-    expect_rows(&mut store, "90 is before 100, and 120 did nothing", &right)
+    expect_rows(&mut store, &format!("90 is before 100, and {other} did nothing"), &right)
 }
 
 // graded: 4B after 4B.prewrite, chapter-4b.md#prewrite
@@ -268,13 +281,25 @@ fn a_prewrite_after_its_rollback_fails(run: &mut World) -> Outcome {
         vec![rolled_back(b"k", 10), rolled_back(b"k", 20)],
         vec![Row::Write(b"k".to_vec(), 10, overlapped)],
     ] {
-        store.anew()?;
-        store.load(there.clone())?;
-        let request = prewrite(10, &[put(b"k", b"v")]);
-        conflicts(&mut store, &request, Reason::SelfRolledBack, (10, 0))?;
-        expect_rows(&mut store, "after a prewrite that its rollback has overtaken", &there)?;
+        finds_its_rollback(&mut store, &there)?;
     }
     Ok(())
+}
+
+// graded: 4B after 4B.prewrite, since 0.1.17, chapter-4b.md#late-and-double
+/// A late prewrite reports its own rollback, even if another transaction has committed since then.
+///
+/// Hint: other commits count only if the transaction has no record of its own.
+fn a_prewrite_reports_its_rollback_before_a_newer_commit(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    finds_its_rollback(&mut store, &[rolled_back(b"k", 10), committed(b"k", 20, 25, b"next")])
+}
+
+/// Passes if a store with these rows answers that transaction 10 was rolled back.
+fn finds_its_rollback(store: &mut Store, there: &[Row]) -> Outcome {
+    store.reload(there)?;
+    conflicts(store, &prewrite(10, &[put(b"k", b"v")]), Reason::SelfRolledBack, (10, 0))?;
+    expect_rows(store, "after a prewrite that its rollback has overtaken", there)
 }
 
 // graded: 4B after 4B.prewrite, chapter-4b.md#prewrite

@@ -75,7 +75,7 @@ fn every_lock_of_another_transaction_blocks_a_prewrite(run: &mut World) -> Outco
 // graded: 4B after 4B.prewrite, since 0.1.4, chapter-4b.md#prewrite
 /// A prewrite reports another transaction's lock before it looks at any record.
 ///
-/// This is TiKV's order, and the model of stage 4C expects it.
+/// This is TiKV's order, and the tests with a model expect it.
 fn a_lock_is_reported_before_any_record(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for record in
@@ -152,6 +152,20 @@ fn a_commit_returns_the_timestamp_of_its_record(run: &mut World) -> Outcome {
     let what = "a commit of 10 at 18, after its commit at 15,";
     commits_at(&mut store, what, &commit(10, 18, &[b"k"]), 15)?;
     expect_rows(&mut store, "after both commits", &[committed(b"k", 10, 15, b"v")])
+}
+
+// graded: 4B after 4B.commit, since 0.1.17, chapter-4b.md#late-commits
+/// A commit of several keys returns the timestamp of the last one, and one of none the request's.
+fn a_commit_returns_the_timestamp_of_its_last_key(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    commits_at(&mut store, "a commit of no keys at 18", &commit(10, 18, &[]), 18)?;
+    let request = commit(10, 18, &[b"a", b"b"]);
+    for (done, open, right) in [(b"a", b"b", 18), (b"b", b"a", 15)] {
+        store.reload(&[committed(done, 10, 15, b"v"), locked(open, b"a", 10, b"v")])?;
+        let what = format!("a commit of a and b at 18, after a commit of {} at 15,", text(done));
+        commits_at(&mut store, &what, &request, right)?;
+    }
+    Ok(())
 }
 
 // graded: 4B after 4B.commit, since 0.1.4, chapter-4b.md#late-commits

@@ -2,7 +2,7 @@
 
 mod async_commit;
 mod bank;
-pub(crate) mod model;
+mod model;
 mod read_errors;
 pub mod replicated;
 mod resolve;

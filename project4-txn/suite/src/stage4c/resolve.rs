@@ -129,14 +129,28 @@ fn many_transactions_are_resolved_at_once(run: &mut World) -> Outcome {
 ///
 /// The keys were collected earlier. A lock may be gone, or belong to another transaction by now.
 fn a_resolve_skips_keys_that_have_changed(run: &mut World) -> Outcome {
+    skips_changed_keys(run, 20)
+}
+
+// graded: 4C after 4C.resolve_lock, since 0.1.17, chapter-4c.md#resolving
+/// A resolve leaves the lock of an older transaction in place, even on a key that it names.
+///
+/// Transactions do not lock a key in the order of their starts.
+fn a_resolve_skips_the_lock_of_an_older_transaction(run: &mut World) -> Outcome {
+    skips_changed_keys(run, 5)
+}
+
+/// Resolves transaction 10 on a key without a lock, one that `other` holds, and one of its own.
+fn skips_changed_keys(run: &mut World, other: u64) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for at in [15, 0] {
         let ended = |key| if at == 0 { rolled_back(key, 10) } else { committed(key, 10, at, b"v") };
-        let mut right = vec![ended(b"a"), ended(b"b"), locked(b"b", b"p", 20, b"next")];
+        let mut right = vec![ended(b"a"), ended(b"b"), locked(b"b", b"p", other, b"next")];
         store.reload(&right)?;
         store.load([locked(b"c", b"p", 10, b"v")])?;
         let keys = vec!["a".into(), "b".into(), "c".into()];
-        let what = "a resolve of 10 on a (no lock), b (locked by 20) and c (locked by 10)";
+        let what =
+            &format!("a resolve of 10 on a (no lock), b (locked by {other}) and c (locked by 10)");
         expect_ok(what, &store.call(&ResolveLockRequest { keys, ..resolve(10, at) })?.error)?;
         right.push(ended(b"c"));
         expect_rows(&mut store, what, &right)?;

@@ -61,18 +61,41 @@ fn an_empty_rollback_changes_nothing(run: &mut World) -> Outcome {
 
 // graded: 4C after 4C.rollback, chapter-4c.md#rollback
 /// A rollback leaves another transaction's lock in place, and still writes its own record.
-///
-/// The rollback still writes the record for its own transaction.
 fn a_rollback_leaves_the_lock_of_another_transaction(run: &mut World) -> Outcome {
+    leaves_the_rows(run, &prewritten(9), "9 holds k")
+}
+
+// graded: 4C after 4C.rollback, since 0.1.17, chapter-4c.md#rollback
+/// A rollback leaves a younger transaction's lock in place, and still writes its own record.
+///
+/// The younger transaction may be rolled back, too. Then only this record stops a late prewrite.
+fn a_rollback_leaves_the_lock_of_a_younger_transaction(run: &mut World) -> Outcome {
+    leaves_the_rows(run, &prewritten(11), "11 holds k")
+}
+
+// graded: 4C after 4C.rollback, since 0.1.17, chapter-4c.md#rollback
+/// A rollback succeeds and writes its record, even if a younger transaction has committed the key.
+///
+/// Hint: only a commit of the transaction itself forbids its rollback.
+fn a_younger_commit_does_not_prevent_a_rollback(run: &mut World) -> Outcome {
+    leaves_the_rows(run, &[committed(b"k", 12, 15, b"other")], "12 has committed k")
+}
+
+/// Returns the lock and the long value of a transaction that has prewritten `k`.
+fn prewritten(start: u64) -> [Row; 2] {
+    [
+        Row::Lock(b"k".to_vec(), Lock::new(Kind::Put, b"k", start, TTL)),
+        Row::Value(b"k".to_vec(), start, vec![1; 300]),
+    ]
+}
+
+/// Passes if a rollback of transaction 10 only adds its record to these rows of other transactions.
+fn leaves_the_rows(run: &mut World, others: &[Row], fact: &str) -> Outcome {
     let mut store = Store::in_memory(run)?;
-    let other = [
-        Row::Lock(b"k".to_vec(), Lock::new(Kind::Put, b"k", 9, TTL)),
-        Row::Value(b"k".to_vec(), 9, vec![1; 300]),
-    ];
-    store.load(other.clone())?;
+    store.load(others.iter().cloned())?;
     succeed(&mut store, 10, &[b"k"])?;
-    let [a, b] = other;
-    expect_rows(&mut store, "9 holds k, and 10 is rolled back", &[a, b, rolled_back(b"k", 10)])
+    let right = [others, &[rolled_back(b"k", 10)]].concat();
+    expect_rows(&mut store, &format!("{fact}, and 10 is rolled back"), &right)
 }
 
 fn refuse(store: &mut Store, start: u64, keys: &[&[u8]], there: &[Row]) -> Outcome {
@@ -168,7 +191,7 @@ fn a_late_prewrite_fails_after_the_rollback(run: &mut World) -> Outcome {
         let response = store.call(&prewrite(10, &[put(b"k", b"v")]))?;
         if response.errors.is_empty() {
             return Err(Failure::broke(
-                "a transaction that was rolled back has come to life again",
+                "a prewrite succeeded after the rollback of its transaction",
                 "transaction 10 was rolled back on k, and 8 and 12 were, too",
                 "a later prewrite of transaction 10 was accepted",
             ));
@@ -216,7 +239,7 @@ fn a_rollback_does_not_overwrite_a_commit(run: &mut World) -> Outcome {
         let got = store.call(&get(b"k", 60))?;
         if got.value != b"v"[..] {
             return Err(Failure::broke(
-                "a rollback has removed a committed value",
+                "after a rollback, a read no longer finds a committed value",
                 "transaction 10 committed k at 50, then transaction 50 was rolled back on k",
                 format!("a read at 60 returns {}", got.brief()),
             ));

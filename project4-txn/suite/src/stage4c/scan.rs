@@ -272,7 +272,7 @@ fn a_scan_does_not_read_skipped_versions(run: &mut World) -> Outcome {
         }
         if operations > 60 {
             return Err(Failure::broke(
-                "a scan reads the versions that it skips",
+                "a scan of keys with many versions reads the storage too often",
                 "three keys with 500 versions each were scanned",
                 format!("that took {operations} reads of the storage; the limit is 60"),
             ));

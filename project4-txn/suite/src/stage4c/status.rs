@@ -66,16 +66,30 @@ fn a_finished_transaction_has_the_status_of_its_record(run: &mut World) -> Outco
 ///
 /// Hint: compare the lock's `start_ts` with the request's `lock_ts`.
 fn a_status_check_ignores_the_lock_of_another_transaction(run: &mut World) -> Outcome {
+    ignores_the_lock(run, 20)
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.17, chapter-4c.md#status
+/// A status check neither reports nor removes the lock of an older transaction.
+///
+/// Hint: an older lock blocks a reader, but it says nothing about the checked transaction.
+fn a_status_check_ignores_the_lock_of_an_older_transaction(run: &mut World) -> Outcome {
+    ignores_the_lock(run, 5)
+}
+
+/// Passes if a check of transaction 10 neither reports nor changes a lock of `owner`.
+fn ignores_the_lock(run: &mut World, owner: u64) -> Outcome {
     let mut store = Store::in_memory(run)?;
-    let other = locked(b"apple", b"apple", 20, b"new");
+    let other = locked(b"apple", b"apple", owner, b"new");
     for now in [ms(1), ms(9_000)] {
         store.reload(std::slice::from_ref(&other))?;
         let info = store.call(&check(b"apple", 10, now))?.lock_info;
-        let what = "a check of transaction 10 took the lock of transaction 20 for its own";
-        if let Some(info) = info.filter(|info| info.lock_version == 20) {
+        if let Some(info) = info.filter(|info| info.lock_version == owner) {
+            let what = format!("a check of transaction 10 reports the lock of transaction {owner}");
             return Err(wrong(what, "no lock in the answer", info.brief()));
         }
         if !store.rows()?.contains(&other) {
+            let what = format!("a check of transaction 10 changes the lock of transaction {owner}");
             return Err(wrong(what, "the lock stays as it is", "the lock is changed or gone"));
         }
     }
@@ -208,6 +222,19 @@ fn a_missing_transaction_is_rolled_back_permanently(run: &mut World) -> Outcome 
         ));
     }
     Ok(())
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.17, chapter-4c.md#status
+/// A transaction without a lock or a record is rolled back, even if a younger one has committed.
+///
+/// Hint: the newest commit of the key need not belong to the checked transaction.
+fn a_younger_commit_does_not_decide_the_status(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    let other = committed(b"k", 12, 15, b"other");
+    store.load([other.clone()])?;
+    let right = (0, 0, Action::LockNotExistRollback);
+    expect(&mut store, &check(b"k", 10, ms(9_000)), right, "k has only a commit of 12")?;
+    expect_rows(&mut store, "after the status check", &[other, rolled_back(b"k", 10)])
 }
 
 // graded: 4C after 4C.check_txn_status, chapter-4c.md#a-missing-primary
@@ -363,6 +390,17 @@ fn a_primary_mismatch_is_reported(run: &mut World) -> Outcome {
         return Err(wrong("a check of s, a secondary", "primary_mismatch", seen));
     }
     expect_rows(&mut store, "after the status check", &[there])
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.17, chapter-4c.md#special-locks
+/// Without `verify_is_primary`, the key's lock decides the status, whichever primary it names.
+///
+/// Older clients do not set the flag, and do not know the error `primary_mismatch`.
+fn the_primary_is_verified_only_on_request(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([locked(b"s", b"k", START, b"v")])?;
+    let why = "the lock is alive, and verify_is_primary is not set";
+    expect(&mut store, &check(b"s", START, ms(2_000)), (0, TTL, Action::NoAction), why).map(drop)
 }
 
 // graded: 4C after 4C.check_txn_status, since 0.1.1, chapter-4c.md#given-code-around-your-holes

@@ -66,11 +66,30 @@ fn extreme_times_do_not_expire_a_lock(run: &mut World) -> Outcome {
 ///
 /// The caller reads at its start. A higher bound would refuse commits without a reason.
 fn a_lock_is_pushed_above_the_start_of_the_caller(run: &mut World) -> Outcome {
+    pushes(run, &check_after(1), 11, false)
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.17, chapter-4c.md#special-locks
+/// A status check pushes a `min_commit_ts` that equals `caller_start_ts`.
+///
+/// A commit at that timestamp would be in the caller's snapshot.
+///
+/// Hint: `push` decides this.
+fn a_lock_at_the_start_of_the_caller_is_pushed(run: &mut World) -> Outcome {
+    pushes(run, &check_after(1), 20, false)
+}
+
+/// Passes if the request raises the primary's `min_commit_ts` to 21, and changes nothing else.
+fn pushes(
+    run: &mut World,
+    request: &CheckTxnStatusRequest,
+    min_commit: u64,
+    is_async: bool,
+) -> Outcome {
     let mut store = Store::in_memory(run)?;
-    store.load([primary(11, false)])?;
-    let right = (0, TTL, Action::MinCommitTsPushed);
-    expect(&mut store, &check_after(1), right, "the lock can be pushed")?;
-    expect_rows(&mut store, "after a check by a reader at 20", &[primary(21, false)])
+    store.load([primary(min_commit, is_async)])?;
+    expect(&mut store, request, (0, TTL, Action::MinCommitTsPushed), "the lock can be pushed")?;
+    expect_rows(&mut store, "after a check by a reader at 20", &[primary(21, is_async)])
 }
 
 // graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#special-locks
@@ -92,6 +111,14 @@ fn an_async_lock_is_not_pushed(run: &mut World) -> Outcome {
     let right = (0, TTL, Action::NoAction);
     expect(&mut store, &check_after(1), right, "the lock uses async commit")?;
     expect_rows(&mut store, "after a check by a reader at 20", &[primary(11, true)])
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.17, chapter-4c.md#special-locks
+/// With `force_sync_commit`, a live async-commit lock is pushed like any other.
+///
+/// The caller has found out that the transaction will commit at its primary.
+fn force_sync_commit_lets_an_async_lock_be_pushed(run: &mut World) -> Outcome {
+    pushes(run, &CheckTxnStatusRequest { force_sync_commit: true, ..check_after(1) }, 11, true)
 }
 
 // graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#special-locks
@@ -127,6 +154,29 @@ fn rollback_if_not_exist_does_not_wait(run: &mut World) -> Outcome {
     let right = (0, 0, Action::LockNotExistRollback);
     expect(&mut store, &check_after(1), right, "rollback_if_not_exist is set")?;
     expect_rows(&mut store, "after the status check", &[rolled_back(b"k", 10)])
+}
+
+// graded: 4C after 4C.check_txn_status, since 0.1.17, chapter-4c.md#a-missing-primary
+/// With `resolving_pessimistic_lock`, a missing transaction counts as alive while it is young.
+///
+/// Without `rollback_if_not_exist`, the lock on its primary may still arrive.
+///
+/// Hint: the contract lists the cases in the order in which they apply.
+fn a_young_pessimistic_transaction_counts_as_alive(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    for (age, right) in
+        [(1, (0, 3_000, Action::NoAction)), (3_001, (0, 0, Action::LockNotExistDoNothing))]
+    {
+        let request = CheckTxnStatusRequest {
+            rollback_if_not_exist: false,
+            resolving_pessimistic_lock: true,
+            ..check_after(age)
+        };
+        let why = format!("the transaction is {age} ms old, and has neither a lock nor a record");
+        expect(&mut store, &request, right, &why)?;
+        expect_rows(&mut store, "after the status check", &[])?;
+    }
+    Ok(())
 }
 
 // graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#status

@@ -19,9 +19,9 @@ use sim::world::World;
 
 use crate::harness::cluster::config::ClusterConfig;
 use crate::harness::cluster::oracle::{COMMANDER, Oracle, Order};
+use crate::harness::model::{Command, Model, step, transactions};
 use crate::harness::rows::show_rows;
 use crate::harness::world::{Answers, Responds};
-use crate::stage4c::model::{Model, step, transactions};
 
 holes::graded_tests!(Cluster);
 
@@ -152,10 +152,11 @@ fn commands(
     let mut replicas = Replicas::new(run)?;
     let (mut model, mut story) = (Model::default(), Vec::new());
     let txns = transactions(&mut replicas.rng);
+    let commands = Command::Resolve.and_earlier();
     for _ in 0..40 {
         before(&mut replicas)?;
         let rows = model.rows();
-        match step(&mut replicas, &mut model, &txns, &mut story) {
+        match step(&mut replicas, &mut model, &commands, &txns, &mut story) {
             Err(Failure::Broke { what, facts: [right, seen] }) => {
                 let right = format!("{right}; the model had {}", show_rows(&rows));
                 return Err(Failure::broke(what, right, seen));

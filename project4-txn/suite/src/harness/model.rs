@@ -1,0 +1,382 @@
+//! Compares random sequences of commands with a model that consists of maps.
+//!
+//! A test chooses its commands, so the model can judge each hole as soon as it is written.
+
+use std::collections::BTreeMap;
+
+use proto::kvrpcpb::KeyError;
+use sim::failure::{Failure, Outcome};
+use sim::rng::Rng;
+
+use crate::harness::rows::{Kind, Lock, Row, Write, text};
+use crate::harness::world::{
+    Answers, Brief, Store, TTL, World, check, commit, delete, expect_rows, get, mutation,
+    prewrite_under, put, resolve, rollback, show_error,
+};
+
+/// A command that the model knows, in the order of the holes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Command {
+    Get,
+    Prewrite,
+    Commit,
+    Rollback,
+    CheckStatus,
+    Resolve,
+}
+
+impl Command {
+    /// Returns this command and those of the earlier holes, each as often as it should be drawn.
+    pub(crate) fn and_earlier(self) -> Vec<Command> {
+        use Command::{CheckStatus, Commit, Get, Prewrite, Resolve, Rollback};
+        // Most prewrites are refused, and the other commands need locks to work on.
+        let all = [Prewrite, Prewrite, Prewrite, Commit, Rollback, CheckStatus, Resolve, Get];
+        all.into_iter().filter(|command| *command <= self).collect()
+    }
+}
+
+/// A model of a store with one thread and no disk.
+///
+/// It does not follow the store's implementation. A key has a lock, its commits and its rollbacks.
+#[derive(Default)]
+pub(crate) struct Model {
+    keys: BTreeMap<Vec<u8>, Key>,
+}
+
+#[derive(Default, Clone)]
+struct Key {
+    lock: Option<Lock>,
+    /// Committed changes, by commit timestamp.
+    commits: BTreeMap<u64, Write>,
+    /// The start timestamps of transactions that were rolled back on this key.
+    dead: Vec<u64>,
+}
+
+/// The result of a command, as far as the model distinguishes results.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum CommandResult {
+    Ok,
+    Locked(u64),
+    Conflict,
+    NoLock,
+    Committed(u64),
+    Value(Option<Vec<u8>>),
+    Alive,
+    Dead,
+    Other(String),
+}
+
+impl Brief for CommandResult {
+    fn brief(&self) -> String {
+        match self {
+            Self::Ok => "no error".into(),
+            Self::Locked(start) => format!("locked by {start}"),
+            Self::Conflict => "conflict".into(),
+            Self::NoLock => "retryable (no lock)".into(),
+            Self::Committed(0) => "abort (already committed)".into(),
+            Self::Committed(at) => format!("committed at {at}"),
+            Self::Value(value) => value.as_deref().map_or("not found".into(), sim::failure::show),
+            Self::Alive => "alive".into(),
+            Self::Dead => "rolled back".into(),
+            Self::Other(error) => error.clone(),
+        }
+    }
+}
+
+fn said(error: Option<&KeyError>) -> CommandResult {
+    match error {
+        None => CommandResult::Ok,
+        Some(KeyError { locked: Some(lock), .. }) => CommandResult::Locked(lock.lock_version),
+        Some(KeyError { conflict: Some(_), .. }) => CommandResult::Conflict,
+        Some(KeyError { retryable, .. }) if !retryable.is_empty() => CommandResult::NoLock,
+        Some(KeyError { abort, .. }) if !abort.is_empty() => CommandResult::Committed(0),
+        Some(error) => CommandResult::Other(show_error(Some(error))),
+    }
+}
+
+impl Key {
+    fn own_commit(&self, start: u64) -> Option<u64> {
+        self.commits.iter().find(|(_, write)| write.start == start).map(|(at, _)| *at)
+    }
+
+    fn may_lock(&self, start: u64) -> CommandResult {
+        match &self.lock {
+            Some(lock) if lock.start != start => return CommandResult::Locked(lock.start),
+            Some(_) => return CommandResult::Ok,
+            None => {}
+        }
+        let late = self.dead.contains(&start) || self.commits.keys().any(|at| *at > start);
+        if late && self.own_commit(start).is_none() {
+            CommandResult::Conflict
+        } else {
+            CommandResult::Ok
+        }
+    }
+
+    fn owned_by(&self, start: u64) -> bool {
+        self.lock.as_ref().is_some_and(|lock| lock.start == start)
+    }
+
+    fn commit(&mut self, start: u64, at: u64) {
+        if let Some(lock) = self.lock.take_if(|lock| lock.start == start) {
+            self.commits.insert(at, Write { value: lock.value, ..Write::new(lock.kind, start) });
+        }
+    }
+
+    fn kill(&mut self, start: u64) {
+        self.lock.take_if(|lock| lock.start == start);
+        if !self.dead.contains(&start) {
+            self.dead.push(start);
+        }
+    }
+}
+
+impl Model {
+    fn key(&mut self, key: &[u8]) -> &mut Key {
+        self.keys.entry(key.to_vec()).or_default()
+    }
+
+    fn prewrite(
+        &mut self,
+        primary: &[u8],
+        start: u64,
+        keys: &[(Vec<u8>, Kind, Vec<u8>)],
+    ) -> CommandResult {
+        let refused = keys
+            .iter()
+            .map(|(key, ..)| self.key(key).may_lock(start))
+            .find(|s| *s != CommandResult::Ok);
+        if let Some(refused) = refused {
+            return refused;
+        }
+        for (key, kind, value) in keys {
+            let state = self.key(key);
+            if state.lock.is_none() && state.own_commit(start).is_none() {
+                let value = (*kind == Kind::Put).then(|| value.clone());
+                state.lock = Some(Lock { value, ..Lock::new(*kind, primary, start, TTL) });
+            }
+        }
+        CommandResult::Ok
+    }
+
+    fn commit(&mut self, start: u64, at: u64, keys: &[Vec<u8>]) -> CommandResult {
+        let may = |key: &Key| key.owned_by(start) || key.own_commit(start).is_some();
+        if !keys.iter().all(|key| may(self.key(key))) {
+            return CommandResult::NoLock;
+        }
+        for key in keys {
+            self.key(key).commit(start, at);
+        }
+        CommandResult::Ok
+    }
+
+    fn rollback(&mut self, start: u64, keys: &[Vec<u8>]) -> CommandResult {
+        if keys.iter().any(|key| self.key(key).own_commit(start).is_some()) {
+            return CommandResult::Committed(0);
+        }
+        for key in keys {
+            self.key(key).kill(start);
+        }
+        CommandResult::Ok
+    }
+
+    fn check(&mut self, primary: &[u8], start: u64, expired: bool) -> CommandResult {
+        let key = self.key(primary);
+        if let Some(at) = key.own_commit(start) {
+            return CommandResult::Committed(at);
+        }
+        if key.owned_by(start) && !expired {
+            return CommandResult::Alive;
+        }
+        key.kill(start);
+        CommandResult::Dead
+    }
+
+    fn resolve(&mut self, start: u64, at: u64) -> CommandResult {
+        for key in self.keys.values_mut().filter(|key| key.owned_by(start)) {
+            if at == 0 { key.kill(start) } else { key.commit(start, at) }
+        }
+        CommandResult::Ok
+    }
+
+    fn get(&mut self, key: &[u8], at: u64) -> CommandResult {
+        let key = self.key(key);
+        if let Some(lock) = &key.lock
+            && lock.start <= at
+            && lock.kind != Kind::Lock
+        {
+            return CommandResult::Locked(lock.start);
+        }
+        let newest = key.commits.range(..=at).rev().find(|(_, write)| write.kind != Kind::Lock);
+        CommandResult::Value(newest.and_then(|(_, write)| write.value.clone()))
+    }
+
+    /// Returns the rows that a correct store holds.
+    pub(crate) fn rows(&self) -> Vec<Row> {
+        let mut rows = Vec::new();
+        for (key, state) in &self.keys {
+            rows.extend(state.lock.iter().map(|lock| Row::Lock(key.clone(), lock.clone())));
+            for (at, write) in &state.commits {
+                let overlapped = state.dead.contains(at);
+                rows.push(Row::Write(key.clone(), *at, Write { overlapped, ..write.clone() }));
+            }
+            let alone = state.dead.iter().filter(|start| !state.commits.contains_key(start));
+            rows.extend(
+                alone.map(|start| {
+                    Row::Write(key.clone(), *start, Write::new(Kind::Rollback, *start))
+                }),
+            );
+        }
+        rows
+    }
+}
+
+/// Runs several rounds of these commands, and compares the answers and the rows with the model's.
+///
+/// # Errors
+/// If an answer or a row differs from the model's.
+pub(crate) fn compare(run: &mut World, commands: &[Command]) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    for _ in 0..14 {
+        let rng = store.rng().clone();
+        match round(&mut store, commands, false) {
+            // The cause may be many calls earlier. Repeat the round, to find the first wrong row.
+            Err(failure @ Failure::Broke { .. }) => {
+                *store.rng() = rng;
+                store.watch_rows();
+                round(&mut store, commands, true)?;
+                return Err(failure);
+            }
+            outcome => outcome?,
+        }
+    }
+    Ok(())
+}
+
+/// Runs random commands on an empty store. Compares the rows at the end, or after each command.
+fn round(store: &mut Store, commands: &[Command], after_each: bool) -> Outcome {
+    store.anew()?;
+    let (mut model, mut story) = (Model::default(), Vec::new());
+    let txns = transactions(store.rng());
+    for left in (0..28).rev() {
+        step(store, &mut model, commands, &txns, &mut story)?;
+        if after_each || left == 0 {
+            let what = format!("after {}", story[story.len().saturating_sub(6)..].join("; "));
+            expect_rows(store, &what, &model.rows())?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the start and commit timestamps of four transactions.
+///
+/// The commit timestamp is fixed from the beginning, so that repeated commits of a transaction
+/// agree.
+pub(crate) fn transactions(rng: &mut Rng) -> Vec<(u64, u64)> {
+    (0..4).map(|n| (10 + 2 * n, 11 + 2 * n + rng.below(6) as u64)).collect()
+}
+
+/// Runs one of `commands` once or twice, and compares the answers with the model's.
+///
+/// # Errors
+/// If an answer differs from the model's.
+pub(crate) fn step(
+    store: &mut impl Answers,
+    model: &mut Model,
+    commands: &[Command],
+    txns: &[(u64, u64)],
+    story: &mut Vec<String>,
+) -> Outcome {
+    let keys: [&[u8]; 3] = [b"k", b"k\x00", b"l"];
+    let (start, at) = *store.luck().pick(txns);
+    let mut some: Vec<Vec<u8>> = keys.iter().map(|key| key.to_vec()).collect();
+    let skipped = store.luck().below(3);
+    some.remove(skipped);
+    if store.luck().chance(50) {
+        some.pop();
+    }
+    let command = *store.luck().pick(commands);
+    let expired = store.luck().chance(50);
+    let kinds: Vec<usize> = some.iter().map(|_| store.luck().below(4)).collect();
+    let times = 1 + store.luck().below(2);
+    let named = some.iter().map(|key| text(key)).collect::<Vec<_>>().join(" ");
+    for _ in 0..times {
+        let names: Vec<&[u8]> = some.iter().map(|key| &key[..]).collect();
+        let (right, seen, told) = match command {
+            Command::Prewrite => {
+                let value = start.to_string().into_bytes();
+                let mutations: Vec<_> = some
+                    .iter()
+                    .zip(&kinds)
+                    .map(|(key, kind)| match kind {
+                        0 => (delete(key), (key.clone(), Kind::Delete, Vec::new())),
+                        1 => (
+                            mutation(proto::kvrpcpb::Op::Lock, key, b""),
+                            (key.clone(), Kind::Lock, Vec::new()),
+                        ),
+                        _ => (put(key, &value), (key.clone(), Kind::Put, value.clone())),
+                    })
+                    .collect();
+                let (requests, kept): (Vec<_>, Vec<_>) = mutations.into_iter().unzip();
+                let response = store.answered(&prewrite_under(b"k", start, &requests))?;
+                let right = model.prewrite(b"k", start, &kept);
+                (right, said(response.errors.first()), format!("prewrite {start} of {named}"))
+            }
+            Command::Commit => {
+                let response = store.answered(&commit(start, at, &names))?;
+                let right = model.commit(start, at, &some);
+                (right, said(response.error.as_ref()), format!("commit {start} at {at} of {named}"))
+            }
+            Command::Rollback => {
+                let response = store.answered(&rollback(start, &names))?;
+                let right = model.rollback(start, &some);
+                (right, said(response.error.as_ref()), format!("rollback {start} of {named}"))
+            }
+            Command::CheckStatus => {
+                let now = if expired { u64::MAX } else { start };
+                let response = store.answered(&check(b"k", start, now))?;
+                let right = model.check(b"k", start, expired);
+                let seen = match (&response.error, &response.lock_info) {
+                    (Some(error), _) => said(Some(error)),
+                    (None, Some(_)) => CommandResult::Alive,
+                    (None, None) if response.commit_version > 0 => {
+                        CommandResult::Committed(response.commit_version)
+                    }
+                    (None, None) => CommandResult::Dead,
+                };
+                (right, seen, format!("check {start} at k, expired {expired}"))
+            }
+            Command::Resolve => {
+                let primary = model.key(b"k");
+                let commit_ts = primary.own_commit(start).unwrap_or(0);
+                if primary.owned_by(start) || (commit_ts == 0 && !primary.dead.contains(&start)) {
+                    return Ok(());
+                }
+                let response = store.answered(&resolve(start, commit_ts))?;
+                let right = model.resolve(start, commit_ts);
+                (right, said(response.error.as_ref()), format!("resolve {start} at {commit_ts}"))
+            }
+            Command::Get => {
+                let response = store.answered(&get(&some[0], at))?;
+                let right = model.get(&some[0], at);
+                let seen = match &response.error {
+                    Some(error) => said(Some(error)),
+                    None => {
+                        CommandResult::Value((!response.not_found).then(|| response.value.to_vec()))
+                    }
+                };
+                (right, seen, format!("get {} at {at}", text(&some[0])))
+            }
+        };
+        story.push(told);
+        if right != seen {
+            let last = &story[story.len().saturating_sub(6)..];
+            return Err(Failure::broke(
+                format!("the last of these calls has the wrong answer: {}", last.join("; ")),
+                format!("expected: {}", right.brief()),
+                format!("answered: {}", seen.brief()),
+            ));
+        }
+    }
+    Ok(())
+}
