@@ -337,7 +337,7 @@ fn moves_under_way_count(run: &mut World) -> Outcome {
         return Ok(());
     }
     Err(Failure::broke(
-        "running moves are not counted",
+        "balance-region starts too many or too few moves",
         "store 1 has 20 regions and store 2 none; after nine moves they are even enough",
         format!("{} moves were started in three ticks", moving.len()),
     ))
@@ -531,7 +531,7 @@ fn a_more_urgent_plan_takes_the_place_of_balance(run: &mut World) -> Outcome {
     };
     if let Err(why) = pd.plan(region_id, vec![Change::Remove(2)])? {
         return Err(Failure::broke(
-            "a person's request was refused because of a balance operator",
+            "an administrator's request was refused while a balance operator runs",
             format!("region {region_id} has an operator of balance-leader"),
             why,
         ));

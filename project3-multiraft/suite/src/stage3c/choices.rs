@@ -11,6 +11,7 @@ use crate::harness::scheduler::world::{Pd, Shape, World, store, told};
 holes::graded_tests!(Scheduler);
 
 const EMPTY: [(u64, u64); 4] = [(1, 0), (2, 0), (3, 0), (4, 0)];
+const FIVE: [(u64, u64); 5] = [(1, 0), (2, 0), (3, 0), (4, 0), (5, 0)];
 
 /// Returns settings with which each store may get one peer and lose one, for the next minute.
 fn limited(mut settings: Settings) -> Settings {
@@ -31,12 +32,24 @@ fn expect_plan(
     what: &str,
     fact: &str,
 ) -> Outcome {
-    match pd.plan(region, vec![change])? {
+    expect_changes(pd, region, &[change], wanted, what, fact)
+}
+
+/// Checks that several changes are accepted as one operator, or that they are refused.
+fn expect_changes(
+    pd: &mut Pd,
+    region: u64,
+    changes: &[Change],
+    wanted: bool,
+    what: &str,
+    fact: &str,
+) -> Outcome {
+    match pd.plan(region, changes.to_vec())? {
         Ok(()) if !wanted => {
-            Err(Failure::broke(what, fact, format!("r{region}: {change:?} was accepted")))
+            Err(Failure::broke(what, fact, format!("r{region}: {changes:?} was accepted")))
         }
         Err(why) if wanted => {
-            Err(Failure::broke(what, fact, format!("r{region}: {change:?} was refused: {why}")))
+            Err(Failure::broke(what, fact, format!("r{region}: {changes:?} was refused: {why}")))
         }
         _ => Ok(()),
     }
@@ -75,7 +88,7 @@ fn an_order_is_not_repeated_at_every_tick(run: &mut World) -> Outcome {
     expect_order(
         &mut pd,
         None,
-        "an operator does not record the time of its last order",
+        "an order is repeated before the pause has passed",
         "the order was repeated a second ago, and the pause is five seconds",
     )
 }
@@ -94,7 +107,7 @@ fn repeated_orders_do_not_extend_the_timeout(run: &mut World) -> Outcome {
     expect_order(
         &mut pd,
         None,
-        "the timeout of an operator does not count from its start",
+        "an operator gives an order after its timeout",
         "the timeout is 8 s; the operator started 10 s ago, and its order was repeated 5 s ago",
     )
 }
@@ -108,7 +121,7 @@ fn removals_have_a_limit_of_their_own(run: &mut World) -> Outcome {
     let mut pd = opened(run, limited(Settings::default()), &EMPTY)?;
     report(&mut pd, [region(20, &[1, 2, 3]), region(21, &[1, 2, 3]), region(22, &[1, 2])])?;
     start(&mut pd, 20, Change::Remove(3))?;
-    let what = "a removal is not taken from the store's budget `removing`";
+    let what = "wrong answer to an operator for a store that has used up one of its limits";
     let fact = "s3 may get one peer and lose one per minute, and is losing one";
     expect_plan(&mut pd, 21, Change::Remove(3), false, what, fact)?;
     expect_plan(&mut pd, 22, Change::Add(3), true, what, fact)
@@ -121,18 +134,59 @@ fn removals_have_a_limit_of_their_own(run: &mut World) -> Outcome {
 ///
 /// Hint: in `announce`, update the known `StoreInfo` instead of replacing it.
 fn a_repeated_announcement_does_not_renew_the_limits(run: &mut World) -> Outcome {
+    let fact = "s3 may get one peer per minute; it is getting one, and has announced itself again";
+    expect_limit_kept(run, &[1, 2], Change::Add(3), fact)
+}
+
+// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.17
+/// A store that announces itself again keeps its limit for removals, too.
+///
+/// Hint: in `announce`, the known `StoreInfo` has two budgets.
+fn a_repeated_announcement_does_not_renew_the_limit_for_removals(run: &mut World) -> Outcome {
+    let fact = "s3 may lose one peer per minute; it is losing one, and has announced itself again";
+    expect_limit_kept(run, &[1, 2, 3], Change::Remove(3), fact)
+}
+
+/// Requests a change for two regions on these stores. In between, store 3 announces itself.
+fn expect_limit_kept(run: &mut World, stores: &[u64], change: Change, fact: &str) -> Outcome {
     let mut pd = opened(run, limited(Settings::default()), &EMPTY)?;
-    report(&mut pd, [region(20, &[1, 2]), region(21, &[1, 2])])?;
-    start(&mut pd, 20, Change::Add(3))?;
+    report(&mut pd, [region(20, stores), region(21, stores)])?;
+    start(&mut pd, 20, change)?;
     pd.done(PutStoreRequest { store: Some(store(3)), ..Default::default() })?;
-    expect_plan(
-        &mut pd,
-        21,
-        Change::Add(3),
-        false,
-        "a store's budget is full again after its announcement, or was never used",
-        "s3 may get one peer per minute; it is getting one, and has announced itself again",
-    )
+    expect_plan(&mut pd, 21, change, false, "a store's limit was exceeded", fact)
+}
+
+// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.17
+/// An operator with several moves needs room in the limits of all its stores, and uses it up.
+///
+/// Hint: `Operator::moves` returns two lists.
+fn every_store_of_an_operator_has_its_limit(run: &mut World) -> Outcome {
+    let several = [Change::Move(2, 4), Change::Move(3, 5)];
+    for one in [Change::Add(4), Change::Add(5), Change::Remove(2), Change::Remove(3)] {
+        for (first, second) in [(&several[..], &[one][..]), (&[one], &several)] {
+            let mut pd = opened(run, limited(Settings::default()), &FIVE)?;
+            report(&mut pd, [region(20, &[1, 2, 3]), region(21, &[1, 2, 3])])?;
+            let fact = "each store may get one peer and lose one per minute";
+            expect_changes(&mut pd, 20, first, true, "a valid operator was refused", fact)?;
+            let fact = format!("{fact}, and r20 has an operator for {first:?}");
+            expect_changes(&mut pd, 21, second, false, "a store's limit was exceeded", &fact)?;
+        }
+    }
+    Ok(())
+}
+
+// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.17
+/// A move that is refused because of its source does not use up the limit of its target.
+///
+/// Hint: check all stores before you take from any budget.
+fn a_refused_move_leaves_the_limit_of_its_target(run: &mut World) -> Outcome {
+    let mut pd = opened(run, limited(Settings::default()), &EMPTY)?;
+    report(&mut pd, [region(20, &[1, 2, 3]), region(21, &[1, 2, 3])])?;
+    start(&mut pd, 20, Change::Remove(3))?;
+    let fact = "s3 may lose one peer per minute, and is losing one";
+    expect_plan(&mut pd, 21, Change::Move(3, 4), false, "a store's limit was exceeded", fact)?;
+    let fact = "s4 may get one peer per minute, and the only move to it was refused";
+    expect_plan(&mut pd, 21, Change::Add(4), true, "a valid operator was refused", fact)
 }
 
 fn repairs(max_replicas: u64) -> Settings {
@@ -149,9 +203,61 @@ fn the_number_of_replicas_is_a_setting(run: &mut World) -> Outcome {
     expect_order(
         &mut pd,
         Some(4),
-        "the replica checker does not add voters up to max_replicas",
+        "a region with too few voters gets no new one on the free store",
         "max_replicas is 4, and r20 has voters on s1, s2 and s3",
     )
+}
+
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.17
+/// The replica checker removes voters down to `max_replicas`, also if that is less than three.
+///
+/// Hint: `board.config` decides when there are too many, too.
+fn the_number_of_replicas_may_be_less_than_three(run: &mut World) -> Outcome {
+    let mut pd = opened(run, repairs(2), &EMPTY)?;
+    pd.beat(&region(20, &[1, 2, 3]).pending_on(3))?;
+    expect_order(
+        &mut pd,
+        Some(3),
+        "a region with too many voters does not lose its pending one",
+        "max_replicas is 2, and r20 has voters on s1, s2 and s3 (pending)",
+    )
+}
+
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.17
+/// Of several extra voters that are down or pending, the one on the fullest store goes first.
+///
+/// Hint: the size of the stores decides among all equals, not only among healthy followers.
+fn the_sick_voter_on_the_fullest_store_goes_first(run: &mut World) -> Outcome {
+    let mut pd = opened(run, repairs(4), &[(1, 0), (2, 0), (3, 50), (4, 0), (5, 0)])?;
+    pd.beat(&region(20, &[1, 2, 3, 4, 5]).pending_on(2).pending_on(3).pending_on(4))?;
+    expect_order(
+        &mut pd,
+        Some(3),
+        "a region with too many voters does not lose the least useful one",
+        "max_replicas is 4; r20 has five voters, pending on s2, s3 and s4, and s3 is the fullest",
+    )
+}
+
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.17
+/// A peer on a lost or leaving store is replaced on the emptiest store that can have it.
+///
+/// Hint: a move chooses its target as an addition does.
+fn a_replacement_goes_to_the_emptiest_store(run: &mut World) -> Outcome {
+    for state in ["lost", "leaving"] {
+        let sizes = [(1, 0), (2, 0), (3, 0), (4, 50), (5, 20), (6, 80)];
+        let mut pd = opened(run, repairs(3), &sizes)?;
+        pd.beat(&region(20, &[1, 2, 3]))?;
+        if state == "lost" {
+            pd.now.uptime += 700_000;
+            pd.store_beats(&[1, 2, 4, 5, 6])?;
+        } else {
+            pd.remove_store(3)?;
+        }
+        let what = "the replacement of a peer is not ordered on the emptiest free store";
+        let fact = format!("r20 is on s1, s2 and the {state} s3; s5 is the emptiest of s4 to s6");
+        expect_order(&mut pd, Some(5), what, &fact)?;
+    }
+    Ok(())
 }
 
 // graded: 3C after 3C.balance_region, chapter-3c.md#sources-and-targets, since 0.1.4
@@ -166,7 +272,7 @@ fn sources_and_targets_have_separate_limits(run: &mut World) -> Outcome {
     expect_order(
         &mut pd,
         Some(4),
-        "`is_source` or `is_target` asks the wrong one of the two budgets",
+        "a move that both limits allow is not ordered",
         "r20 should move from s1 to s4; s1 may get no more peers, and s4 may lose no more",
     )
 }
@@ -181,7 +287,7 @@ fn a_region_without_a_target_does_not_stop_the_search(run: &mut World) -> Outcom
     expect_order(
         &mut pd,
         Some(3),
-        "balance-region gives up at a region that cannot move",
+        "balance-region does not order the only good move",
         "s1 is the fullest store; r20 is on all possible targets already, but r21 can move to s3",
     )
 }
@@ -197,7 +303,7 @@ fn by_count_a_large_region_weighs_one(run: &mut World) -> Outcome {
     expect_order(
         &mut pd,
         Some(2),
-        "balance-region compares numbers of peers with a region's size instead of its weight",
+        "balance-region does not move a peer to the empty store",
         "the policy is `count`; s1 has four regions of 500 bytes, and s2 has none",
     )
 }
@@ -232,6 +338,21 @@ fn a_transfer_is_judged_by_its_own_target(run: &mut World) -> Outcome {
     )
 }
 
+// graded: 3C after 3C.balance_leader, chapter-3c.md#balance, since 0.1.17
+/// Of several stores that could take a leader, the one with the fewest does, wherever it is listed.
+///
+/// Hint: `RegionInfo::heirs` has the order of the region's peers.
+fn the_heir_with_the_fewest_leaders_gets_one(run: &mut World) -> Outcome {
+    let mut pd = opened(run, leaders(1), &[(1, 0), (2, 10), (3, 0), (4, 10)])?;
+    report(&mut pd, (20..24).map(|id| region(id, &[1, 2, 3, 4])))?;
+    expect_order(
+        &mut pd,
+        Some(3),
+        "balance-leader does not order the best transfer",
+        "the stores lead 4, 1, 0 and 1 regions, and each has a peer of the regions that s1 leads",
+    )
+}
+
 // graded: 3C after 3C.balance_leader, chapter-3c.md#balance, since 0.1.4
 /// If a leader of the source cannot move, balancing tries the source's other regions.
 ///
@@ -242,7 +363,7 @@ fn a_region_without_an_heir_does_not_stop_the_search(run: &mut World) -> Outcome
     expect_order(
         &mut pd,
         Some(2),
-        "balance-leader gives up at a region whose leader cannot move",
+        "balance-leader does not order the only good transfer",
         "s1 leads three regions and s2 none; only r21 has a peer on s2",
     )
 }
@@ -266,7 +387,11 @@ fn a_refused_operator_replaces_nothing(run: &mut World) -> Outcome {
     pd.beat(&region(20, &[1, 2]))?;
     if pd.take_orders().is_empty() {
         let seen = "after a refused request to add a peer on s3, the transfer is no longer ordered";
-        return Err(Failure::broke("a refused operator has ended the running one", fact, seen));
+        return Err(Failure::broke(
+            "an operator gives no more orders after another one was refused",
+            fact,
+            seen,
+        ));
     }
     Ok(())
 }

@@ -169,7 +169,7 @@ fn a_restarted_scheduler_finishes_its_moves(run: &mut World) -> Outcome {
         let whole = shape.peers.len() == 3 && shape.peers.iter().all(|peer| peer.role == 0);
         if !whole || !shape.peers.iter().all(|peer| ids.insert(peer.id)) {
             return Err(Failure::broke(
-                "a restart of the scheduler has left an incomplete operator behind",
+                "a region has the wrong peers after restarts of the scheduler",
                 "each region should have three voters with unique ids",
                 format!("{shape}: {:?}", shape.peers),
             ));
@@ -198,7 +198,7 @@ fn a_peer_that_never_catches_up_does_not_block_the_rest(run: &mut World) -> Outc
         return Ok(());
     }
     Err(Failure::broke(
-        "one stuck store stops the balance of the others",
+        "a new, healthy store has too few peers while another store is stuck",
         "stores 5 and 6 are new and empty; new peers catch up on 5, but never on 6",
         format!("after 150 s, the numbers of peers by store are {:?}", fake.peers(6)),
     ))

@@ -12,12 +12,15 @@ use crate::harness::scheduler::world::{Pd, Shape, TAIL, TAIL_START, World};
 
 holes::graded_tests!(Scheduler);
 
+/// Returns the key under which a region is saved.
+pub(super) fn region_key(id: u64) -> Vec<u8> {
+    [&b"region/"[..], &id.to_be_bytes()].concat()
+}
+
 // Returns a disk with these regions, in the format of `saved.rs` in `multiraft::scheduler`.
 fn disk(shapes: &[Shape]) -> BTreeMap<Vec<u8>, Vec<u8>> {
     let number = |n: u64| n.to_be_bytes().to_vec();
-    let region = |shape: &Shape| {
-        ([&b"region/"[..], &shape.id.to_be_bytes()].concat(), shape.region().encode_to_vec())
-    };
+    let region = |shape: &Shape| (region_key(shape.id), shape.region().encode_to_vec());
     shapes
         .iter()
         .map(region)

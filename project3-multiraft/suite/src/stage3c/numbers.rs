@@ -20,7 +20,7 @@ fn alloc(pd: &mut Pd) -> Outcome<u64> {
 /// Hint: 0 means "none".
 fn an_id_is_given_out_once(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
-    distinct(&mut pd, 2500, 0)
+    distinct(&mut pd, 2500, |_, _| false)
 }
 
 // graded: 3C after 3C.ids, seeds 3, chapter-3c.md#ids-and-timestamps
@@ -33,11 +33,20 @@ fn an_id_is_given_out_once(run: &mut World) -> Outcome {
 /// at the bound, not below it.
 fn ids_stay_unique_across_restarts(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
-    distinct(&mut pd, 600, 5)
+    distinct(&mut pd, 600, |pd, _| pd.rng().chance(5))
 }
 
-fn distinct(pd: &mut Pd, many: usize, crash_percent: u32) -> Outcome {
-    let mut last = 0;
+// graded: 3C after 3C.ids, chapter-3c.md#ids-and-timestamps, since 0.1.17
+/// No id is repeated after a crash, even if the scheduler has used up several bounds before it.
+///
+/// Hint: every new bound must be saved, not only the first one after a start.
+fn ids_stay_unique_after_several_bounds(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    distinct(&mut pd, 2510, |_, nth| nth == 2500)
+}
+
+/// Allocates `many` ids, which must all differ. `crashes` chooses the calls that a crash follows.
+fn distinct(pd: &mut Pd, many: usize, crashes: fn(&mut Pd, usize) -> bool) -> Outcome {
     let mut seen = std::collections::BTreeMap::new();
     for nth in 0..many {
         let id = alloc(pd)?;
@@ -55,8 +64,7 @@ fn distinct(pd: &mut Pd, many: usize, crash_percent: u32) -> Outcome {
                 format!("call {nth} returned it, too; the scheduler may have crashed in between"),
             ));
         }
-        last = last.max(id);
-        if pd.rng().chance(crash_percent) {
+        if crashes(pd, nth) {
             pd.crash()?;
         }
     }

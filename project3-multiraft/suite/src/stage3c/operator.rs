@@ -79,6 +79,21 @@ fn a_pending_voter_completes_no_promotion(run: &mut World) -> Outcome {
     expect_eq(|| "a promotion counts as done, but its peer is pending".into(), &false, &done)
 }
 
+// graded: 3C after 3C.steps, chapter-3c.md#operators, since 0.1.17
+/// A step is done when its own peer has caught up, even if another peer is pending.
+///
+/// That peer may be on a lost store, which this operator is about to replace.
+fn another_pending_peer_holds_up_no_step(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    let shape = moving()[2].clone().pending_on(3);
+    for step in [Step::AddLearner(4, 900), Step::AddPeer(4, 900), Step::Promote(4, 900)] {
+        let (done, _) = look(&mut pd, step, &shape)?;
+        let what = || format!("wrong answer whether {step:?} is done in {}", shape.members());
+        expect_eq(what, &true, &done)?;
+    }
+    Ok(())
+}
+
 // graded: 3C after 3C.steps, chapter-3c.md#operators
 /// An order has the region's id, epoch and leader, and exactly one change.
 ///
@@ -452,7 +467,7 @@ fn a_store_is_given_no_more_than_its_limit(run: &mut World) -> Outcome {
         if minute == 0 {
             let other = pd.plan(29, vec![Change::Move(2, 5)])?;
             expect_eq(
-                || "refused operators have used up the limit of s2".into(),
+                || "a move from s2 to s5 is refused, although s2 has lost no peer".into(),
                 &true,
                 &other.is_ok(),
             )?;

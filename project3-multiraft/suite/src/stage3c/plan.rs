@@ -242,6 +242,18 @@ fn a_leader_is_not_removed(run: &mut World) -> Outcome {
     Ok(())
 }
 
+// graded: 3C after 3C.plan, chapter-3c.md#plans, since 0.1.17
+/// A leader that is removed hands over to a voter, and never to a learner.
+///
+/// Hint: `RegionInfo::heirs` has only the peers that can lead.
+fn a_leader_does_not_hand_over_to_a_learner(run: &mut World) -> Outcome {
+    let mut group = eight(&[1, 2, 3, 4]);
+    for learner in [1, 3] {
+        group.peers[learner].set_role(PeerRole::Learner);
+    }
+    plan(run, &group, &[Change::Remove(1)], &[])?.expect_leaders(&[1, 3])
+}
+
 // graded: 3C after 3C.plan, chapter-3c.md#plans
 /// If the leader's peer moves, the new peer leads, and the group is as safe as in any other move.
 ///
@@ -271,6 +283,16 @@ fn a_later_change_knows_the_new_leader(run: &mut World) -> Outcome {
         plan.expect_leaders(leaders)?;
     }
     Ok(())
+}
+
+// graded: 3C after 3C.plan, chapter-3c.md#plans, since 0.1.17
+/// A removal transfers leadership exactly if its peer leads after the changes before it.
+///
+/// Hint: a removal needs the current leader, as a move does.
+fn a_later_removal_knows_the_new_leader(run: &mut World) -> Outcome {
+    let group = eight(&[1, 2, 3]);
+    plan(run, &group, &[Change::Transfer(3), Change::Remove(1)], &[])?.expect_leaders(&[1, 3])?;
+    plan(run, &group, &[Change::Transfer(3), Change::Remove(3)], &[])?.expect_voters(&[1, 2])
 }
 
 // graded: 3C after 3C.plan, chapter-3c.md#plans

@@ -40,6 +40,37 @@ fn an_operator_is_not_cancelled_by_its_own_changes(run: &mut World) -> Outcome {
     Ok(())
 }
 
+// graded: 3C after 3C.operator, chapter-3c.md#operators, since 0.1.17
+/// An operator continues after it has removed a peer.
+///
+/// Hint: a removal raises `conf_ver`, as an addition does.
+fn an_operator_is_not_cancelled_by_its_own_removal(run: &mut World) -> Outcome {
+    let order = format!("r8: transfer to {} on s2", peer_id(8, 2));
+    expect_without_s3(run, [Step::Remove(3), Step::Transfer(2)], &Ok(order))
+}
+
+// graded: 3C after 3C.operator, chapter-3c.md#operators, since 0.1.17
+/// An operator ends with `Cancel` if someone else has made the change of one of its later steps.
+///
+/// The plan's earlier steps may rely on the peer that is gone.
+///
+/// Hint: a step that was never ordered explains no change of `conf_ver`.
+fn a_later_step_explains_no_change_of_the_peers(run: &mut World) -> Outcome {
+    expect_without_s3(run, [Step::Transfer(2), Step::Remove(3)], &Err(OperatorStatus::Cancel))
+}
+
+/// Checks the result of a new operator when the region has lost its peer on store 3.
+fn expect_without_s3(
+    run: &mut World,
+    steps: [Step; 2],
+    wanted: &Result<String, OperatorStatus>,
+) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    let shape = eight().on(&[1, 2]).at(3, 6);
+    let (_, next) = advance(&mut pd, &steps, 0, &shape, 2000)?;
+    expect_eq(|| format!("wrong result of {steps:?} from conf_ver 5 for {shape}"), wanted, &next)
+}
+
 // graded: 3C after 3C.operator, chapter-3c.md#operators, since 0.1.16
 /// A step that was done once is not ordered again, even if the region no longer shows it.
 ///

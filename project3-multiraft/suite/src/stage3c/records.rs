@@ -7,6 +7,7 @@ use proto::pdpb::{
 };
 use sim::failure::{Failure, Outcome, expect_eq};
 
+use super::map::region_key;
 use crate::harness::notation;
 use crate::harness::scheduler::protocol::{Scheduler, Settings};
 use crate::harness::scheduler::world::{Pd, Shape, World, store};
@@ -63,7 +64,7 @@ fn expect_removal(run: &mut World, reports: &[Shape], what: &str) -> Outcome {
 ///
 /// Hint: `RegionMap::put` must `remove` the old entry with the same id, not only overwrite it.
 fn a_moved_region_leaves_the_list_of_its_old_store(run: &mut World) -> Outcome {
-    let what = "`RegionMap::put` leaves a moved region on the lists of its old store";
+    let what = "a store does not count as empty after its only region has moved away";
     expect_removal(run, &[eight(), eight().on(&[1]).at(3, 7)], what)
 }
 
@@ -73,7 +74,7 @@ fn a_moved_region_leaves_the_list_of_its_old_store(run: &mut World) -> Outcome {
 /// Hint: `remove` updates all three indexes.
 fn a_replaced_region_leaves_the_lists_of_its_stores(run: &mut World) -> Outcome {
     let newer = Shape::new(9, "c", "f").on(&[1]).at(4, 7);
-    let what = "`RegionMap::put` leaves a replaced region on the lists of its stores";
+    let what = "a store does not count as empty after its only region was replaced";
     expect_removal(run, &[eight(), newer], what)
 }
 
@@ -89,7 +90,7 @@ fn a_region_gives_up_its_old_start_key(run: &mut World) -> Outcome {
     let scanned = pd.done(ScanRegionsRequest::default())?.region_metas;
     let listed = scanned.iter().filter(|region| region.id == 8).count();
     expect_eq(
-        || "a region's old start key stays in the map: wrong number of r8 in a scan".into(),
+        || "wrong number of r8 in a scan, after its start key has moved from c to e".into(),
         &1,
         &listed,
     )
@@ -104,8 +105,32 @@ fn a_region_gives_up_its_old_start_key(run: &mut World) -> Outcome {
 fn overlapping_regions_are_compared_by_version_only(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     let newer = Shape { term: 2, ..Shape::new(9, "c", "e").on(&[2]).at(4, 1) };
-    let what = "a report is refused because of the conf_ver or the term of another region";
+    let what = "a report is refused, although it overlaps only a region with a smaller version";
     expect_accepted(&mut pd, &newer, true, what, &format!("known: {} in term 5", eight()))
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.17
+/// A report is accepted if the region that it overlaps has the same version.
+///
+/// Hint: only a *smaller* version makes a report stale.
+fn an_overlapping_region_with_the_same_version_is_replaced(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    let equal = Shape::new(9, "c", "e").on(&[2]).at(3, 5);
+    let what = "a report is refused, although it overlaps only a region with the same version";
+    expect_accepted(&mut pd, &equal, true, what, &format!("known: {}", eight()))
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.17
+/// A report with a larger version is accepted, even from a leader with a lower term.
+///
+/// A majority has committed the split. The term decides only between reports with the same epoch.
+///
+/// Hint: two epochs are the same only if *both* counters are.
+fn a_larger_version_wins_over_a_higher_term(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    let split = Shape { term: 4, ..Shape::new(8, "c", "e").on(&[2]).at(4, 5) };
+    let what = "a report is refused, although its version is larger than the known one";
+    expect_accepted(&mut pd, &split, true, what, &format!("known: {} in term 5", eight()))
 }
 
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
@@ -117,7 +142,7 @@ fn a_known_region_is_checked_for_overlaps_too(run: &mut World) -> Outcome {
     let neighbour = Shape::new(9, "f", "h").on(&[2]).at(6, 5);
     pd.beat(&neighbour)?;
     let late = Shape::new(8, "c", "h").on(&[2]).at(4, 5);
-    let what = "the report of a known region is not compared with the regions that it overlaps";
+    let what = "a report is accepted, although it overlaps a region with a larger version";
     expect_accepted(&mut pd, &late, false, what, &format!("known: {neighbour}"))
 }
 
@@ -128,7 +153,7 @@ fn a_known_region_is_checked_for_overlaps_too(run: &mut World) -> Outcome {
 fn a_report_with_only_a_new_term_is_recorded(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&Shape { term: 9, ..eight() })?;
-    let what = "the term of an otherwise unchanged report is not recorded, or not compared";
+    let what = "a report is accepted after one with the same epoch and a higher term";
     expect_accepted(
         &mut pd,
         &Shape { term: 7, ..eight() },
@@ -143,22 +168,53 @@ fn a_report_with_only_a_new_term_is_recorded(run: &mut World) -> Outcome {
 ///
 /// Hint: compare the whole `region` with the known one.
 fn every_change_of_a_region_is_saved(run: &mut World) -> Outcome {
-    let mut pd = opened(run)?;
     let grown = eight().on(&[1, 2]).at(3, 6);
     let split = Shape::new(8, "e", "f").on(&[1, 2]).at(4, 6);
-    for (shape, what) in
-        [(eight(), "a new region"), (grown, "a change of peers"), (split, "a change of a range")]
-    {
+    expect_saved(
+        run,
+        [(eight(), "a new region"), (grown, "a change of peers"), (split, "a change of a range")],
+    )
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.17
+/// A region is saved if its epoch has changed, even with the same range and peers.
+///
+/// A peer may come and go between two reports. After a restart, the saved epoch decides which
+/// reports are stale.
+fn a_new_epoch_alone_is_saved(run: &mut World) -> Outcome {
+    expect_saved(run, [(eight().at(3, 7), "a new conf_ver"), (eight().at(5, 7), "a new version")])
+}
+
+/// Sends these reports of region 8. Checks that a restart after each one finds it.
+fn expect_saved<const N: usize>(run: &mut World, reports: [(Shape, &str); N]) -> Outcome {
+    let mut pd = opened(run)?;
+    for (shape, what) in reports {
         pd.beat(&shape)?;
         pd.restore(pd.copy())?;
         let seen = notation::regions(&pd.by_id(8)?.region);
         expect_eq(
-            || format!("{what} is not saved, so a restart forgets it"),
+            || format!("{what} is missing after a restart"),
             &notation::regions([&shape.region()]),
             &seen,
         )?;
     }
     Ok(())
+}
+
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.17
+/// If a report replaces several regions, all of them are removed from the disk.
+///
+/// Hint: `RegionMap::put` returns a list.
+fn every_replaced_region_leaves_the_disk(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    pd.beat(&Shape::new(9, "f", "h").on(&[2]).at(3, 5))?;
+    pd.beat(&Shape::new(10, "h", "m").on(&[2]).at(3, 5))?;
+    let merged = Shape::new(11, "c", "m").on(&[2]).at(4, 5);
+    pd.beat(&merged)?;
+    let disk = pd.copy();
+    let saved: Vec<u64> = (8..=11).filter(|&id| disk.contains_key(&region_key(id))).collect();
+    let what = || format!("wrong regions on the disk after {merged} has replaced r8, r9 and r10");
+    expect_eq(what, &vec![11], &saved)
 }
 
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.16
@@ -234,7 +290,7 @@ fn a_store_is_saved_with_the_state_that_the_scheduler_gave_it(run: &mut World) -
     expect_state(
         &mut pd,
         StoreState::Offline,
-        "a store is saved with the state that it has announced",
+        "a store has the wrong state after a restart",
         "s2 is being emptied; it announced itself as Up, and the scheduler restarted",
     )
 }

@@ -99,6 +99,16 @@ fn an_extra_replica_is_removed(run: &mut World) -> Outcome {
     Ok(())
 }
 
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.17
+/// A region with several voters too many loses them, one after the other.
+fn several_extra_replicas_are_removed(run: &mut World) -> Outcome {
+    let mut pd = opened(run, 5)?;
+    let mut fake = fake(5, eight(&[1, 2, 3, 4, 5]));
+    fake.settle(&mut pd, 10, 200)?;
+    let what = || "wrong number of peers of region 8, which had five voters".into();
+    expect_eq(what, &3, &stores_of(&fake, 8).len())
+}
+
 // graded: 3C after 3C.replica_checker, chapter-3c.md#replicas
 /// An extra replica on a lost store is removed without a replacement.
 fn an_extra_replica_on_a_lost_store_is_not_replaced(run: &mut World) -> Outcome {
@@ -121,16 +131,31 @@ fn an_extra_replica_on_a_lost_store_is_not_replaced(run: &mut World) -> Outcome 
 /// Hint: count the voters before you move a peer away from a leaving store.
 fn an_extra_replica_on_a_leaving_store_is_not_replaced(run: &mut World) -> Outcome {
     for down in [vec![], vec![2]] {
-        let mut pd = opened(run, 5)?;
-        let mut fake = fake(5, Shape { down, ..eight(&[1, 2, 4, 3]) });
-        pd.beat(&fake.regions[&8])?;
-        pd.remove_store(4)?;
-        fake.leaving.insert(4);
-        fake.settle(&mut pd, 10, 200)?;
-        expect_stores(&fake, 8, &[1, 2, 3], "it had a fourth peer on store 4, which is leaving")?;
-        expect_eq(|| "wrong number of peers that were added meanwhile".into(), &0, &fake.added)?;
+        expect_leaving_peer_removed(run, Shape { down, ..eight(&[1, 2, 4, 3]) })?;
     }
     Ok(())
+}
+
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.17
+/// An extra replica on a leaving store goes, even if it leads.
+///
+/// If a follower went instead, the leader's peer would have to move, which costs a snapshot.
+///
+/// Hint: the state of the store counts before the role of its peer.
+fn an_extra_leader_on_a_leaving_store_is_not_replaced(run: &mut World) -> Outcome {
+    expect_leaving_peer_removed(run, eight(&[4, 1, 2, 3]))
+}
+
+/// Empties store 4. Checks that region 8 only loses its peer there.
+fn expect_leaving_peer_removed(run: &mut World, shape: Shape) -> Outcome {
+    let mut pd = opened(run, 5)?;
+    let mut fake = fake(5, shape);
+    pd.beat(&fake.regions[&8])?;
+    pd.remove_store(4)?;
+    fake.leaving.insert(4);
+    fake.settle(&mut pd, 10, 200)?;
+    expect_stores(&fake, 8, &[1, 2, 3], "it had a fourth peer on store 4, which is leaving")?;
+    expect_eq(|| "wrong number of peers that were added meanwhile".into(), &0, &fake.added)
 }
 
 // graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.16
@@ -215,7 +240,7 @@ fn a_store_that_was_silent_for_a_while_is_not_replaced(run: &mut World) -> Outco
         let orders = fake.second(&mut pd)?;
         if orders > 0 {
             return Err(Failure::broke(
-                "a store counts as lost that is not",
+                "a region gets an order, although no store was silent for too long",
                 "store 1 was silent for 400 s, then for 300 s, then the scheduler restarted; 600 s \
                  are allowed",
                 format!("there was an order at second {second}"),
@@ -289,6 +314,22 @@ fn a_learner_on_a_lost_store_is_removed(run: &mut World) -> Outcome {
     pd.now.uptime += 700_000;
     fake.settle(&mut pd, 10, 200)?;
     expect_stores(&fake, 8, &[1, 2, 3], "it had two voters, and a learner on a lost store")
+}
+
+// graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.17
+/// A leftover learner that is not needed is removed, even if it is pending or down.
+///
+/// Hint: the region waits for a learner only if it will keep it.
+fn a_region_does_not_wait_for_a_learner_that_it_does_not_need(run: &mut World) -> Outcome {
+    let shape = || eight(&[1, 2, 3]).with_learner(4, 900);
+    for shape in [shape().pending_on(4), Shape { down: vec![4], ..shape() }] {
+        let why = format!("it was on {}", shape.members());
+        let mut pd = opened(run, 4)?;
+        let mut fake = fake(4, shape);
+        fake.settle(&mut pd, 10, 200)?;
+        expect_stores(&fake, 8, &[1, 2, 3], &why)?;
+    }
+    Ok(())
 }
 
 // graded: 3C after 3C.replica_checker, chapter-3c.md#replicas, since 0.1.16

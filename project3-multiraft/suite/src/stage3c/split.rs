@@ -134,7 +134,7 @@ fn a_reported_split_is_on_the_map(run: &mut World) -> Outcome {
     pd.done(ReportBatchSplitRequest { regions, ..Default::default() })?;
     let answer = pd.get_region(b"d")?;
     expect_eq(
-        || "the report of a split has replaced a leader that has reported".into(),
+        || "wrong leader of r9, which has reported before its split was reported again".into(),
         &right.peer_on(2),
         &answer.leader,
     )?;

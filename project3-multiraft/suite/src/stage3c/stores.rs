@@ -48,7 +48,7 @@ fn a_cluster_is_bootstrapped_once(run: &mut World) -> Outcome {
     expect_kind("the second bootstrap", ErrorType::AlreadyBootstrapped, &late)?;
     pd.crash()?;
     let open = pd.done(IsBootstrappedRequest::default())?.bootstrapped;
-    expect_eq(|| "the bootstrap was forgotten after a crash".into(), &true, &open)?;
+    expect_eq(|| "wrong answer to IsBootstrapped after a crash".into(), &true, &open)?;
     pd.refused(GetStoreRequest { store_id: 3, ..Default::default() }).map(drop)
 }
 
@@ -92,10 +92,23 @@ fn a_new_announcement_replaces_the_old_one(run: &mut World) -> Outcome {
 ///
 /// Hint: the state is the scheduler's decision.
 fn a_new_store_is_up(run: &mut World) -> Outcome {
+    expect_up(run, 1, "new")
+}
+
+// graded: 3C after 3C.announce, chapter-3c.md#stores, since 0.1.17
+/// A store that is `Up` stays `Up`, whatever state it announces.
+///
+/// Hint: the state is the scheduler's decision, in both directions.
+fn a_store_cannot_announce_its_own_removal(run: &mut World) -> Outcome {
+    expect_up(run, 2, "known")
+}
+
+/// Lets store 2 announce itself as `Offline` to a cluster of the stores 1 to `stores`.
+fn expect_up(run: &mut World, stores: u64, kind: &str) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
-    pd.open_cluster(1)?;
+    pd.open_cluster(stores)?;
     put(&mut pd, Store { state: StoreState::Offline.into(), ..store(2) })?;
-    let what = || "wrong state of a new store that has announced itself as Offline".into();
+    let what = || format!("wrong state of a {kind} store that has announced itself as Offline");
     expect_eq(what, &StoreState::Up, &get(&mut pd, 2)?.state())
 }
 
@@ -134,12 +147,42 @@ fn an_address_belongs_to_one_store(run: &mut World) -> Outcome {
     pd.open_cluster(2)?;
     put(&mut pd, store(2))?;
     let twin = Store { address: store(2).address, ..store(5) };
-    let refused =
-        pd.refused(PutStoreRequest { store: Some(twin.clone()), ..Default::default() })?;
-    expect_kind("a second store with the same address", ErrorType::DuplicatedEntry, &refused)?;
+    expect_duplicate(&mut pd, twin.clone(), "a second store with the same address")?;
     pd.remove_store(2)?;
     pd.wait(1000)?;
     put(&mut pd, twin)
+}
+
+// graded: 3C after 3C.announce, chapter-3c.md#stores, since 0.1.17
+/// A store keeps its address while it is being emptied.
+///
+/// It still has peers, and messages for them go to this address.
+///
+/// Hint: only a tombstone has given up its address.
+fn a_leaving_store_keeps_its_address(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    pd.open_cluster(2)?;
+    pd.remove_store(1)?;
+    let twin = Store { address: store(1).address, ..store(5) };
+    expect_duplicate(&mut pd, twin, "a store with the address of one that is being emptied")
+}
+
+// graded: 3C after 3C.announce, chapter-3c.md#stores, since 0.1.17
+/// A known store cannot move to the address of another store.
+///
+/// Hint: the check of the address is not only for new stores.
+fn a_known_store_cannot_take_the_address_of_another(run: &mut World) -> Outcome {
+    let mut pd = Pd::start(run, Settings::default())?;
+    pd.open_cluster(2)?;
+    let twin = Store { address: store(1).address, ..store(2) };
+    expect_duplicate(&mut pd, twin, "a known store that announces the address of another")
+}
+
+/// Checks that an announcement is refused because of its address.
+fn expect_duplicate(pd: &mut Pd, twin: Store, what: &str) -> Outcome {
+    let header = pd.call(PutStoreRequest { store: Some(twin), ..Default::default() })?.header;
+    let seen = header.and_then(|header| header.error).map(|error| error.r#type());
+    expect_eq(|| format!("wrong error for {what}"), &Some(ErrorType::DuplicatedEntry), &seen)
 }
 
 // graded: 3C after 3C.announce, chapter-3c.md#stores
@@ -154,7 +197,7 @@ fn an_emptied_store_is_gone_for_good(run: &mut World) -> Outcome {
     pd.remove_store(1)?;
     pd.wait(1000)?;
     expect_eq(
-        || "wrong state of store 1, which still has peers: does the map list them?".into(),
+        || "wrong state of store 1, which was removed but still has peers".into(),
         &StoreState::Offline,
         &get(&mut pd, 1)?.state(),
     )?;
