@@ -224,6 +224,24 @@ fn overlapping_regions_are_replaced(run: &mut World) -> Outcome {
     Ok(())
 }
 
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.17
+/// A report replaces a region that it overlaps, even if that one has the same version.
+///
+/// Hint: only a *smaller* version makes a report stale.
+fn an_overlapping_region_with_the_same_version_is_replaced(run: &mut World) -> Outcome {
+    let mut pd = opened(run)?;
+    pd.beat(&eight())?;
+    let equal = Shape::new(9, "c", "e").on(&[1, 2, 3]).at(3, 5);
+    if let Some(error) = pd.beats(vec![equal.beat()])?.pop().flatten() {
+        return Err(Failure::broke(
+            "a report is refused, although it overlaps only a region with the same version",
+            format!("known: {}", eight()),
+            format!("refused: {equal} ({})", error.message),
+        ));
+    }
+    expect_known(&mut pd, &equal)
+}
+
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
 /// A report is refused if it overlaps another region with a larger version.
 ///

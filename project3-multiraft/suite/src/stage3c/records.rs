@@ -110,17 +110,6 @@ fn overlapping_regions_are_compared_by_version_only(run: &mut World) -> Outcome 
 }
 
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.17
-/// A report is accepted if the region that it overlaps has the same version.
-///
-/// Hint: only a *smaller* version makes a report stale.
-fn an_overlapping_region_with_the_same_version_is_replaced(run: &mut World) -> Outcome {
-    let mut pd = opened(run)?;
-    let equal = Shape::new(9, "c", "e").on(&[2]).at(3, 5);
-    let what = "a report is refused, although it overlaps only a region with the same version";
-    expect_accepted(&mut pd, &equal, true, what, &format!("known: {}", eight()))
-}
-
-// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.17
 /// A report with a larger version is accepted, even from a leader with a lower term.
 ///
 /// A majority has committed the split. The term decides only between reports with the same epoch.
