@@ -19,6 +19,15 @@ fn row(line: &str) -> Option<(Vec<&str>, f64)> {
     Some((stages.split(',').map(str::trim).collect(), hours.parse().ok()?))
 }
 
+/// Returns the sentence about a plan's weeks. Reading takes as long as writing.
+fn hours_with_reading(writing: Vec<f64>) -> String {
+    let weeks = f64::from(u32::try_from(writing.len()).unwrap());
+    let mean = 2.0 * writing.iter().sum::<f64>() / weeks;
+    let rounded = (mean * 2.0).round() / 2.0;
+    let longest = 2.0 * writing.into_iter().fold(0.0, f64::max);
+    format!("a week takes {rounded} hours on average, and the longest {longest}.")
+}
+
 /// Returns the mistakes in a page of plans.
 fn complaints(page: &str, course: &Course) -> Vec<String> {
     let mut complaints = Vec::new();
@@ -33,6 +42,10 @@ fn complaints(page: &str, course: &Course) -> Vec<String> {
             if !weeks.contains_key(stage.id.as_str()) {
                 complaints.push(format!("{title}: stage {} is in no week", stage.id));
             }
+        }
+        let claim = hours_with_reading(rows.iter().map(|(_, hours)| *hours).collect());
+        if !plan.replace('\n', " ").contains(&claim) {
+            complaints.push(format!("{title}: the plan must say \"{claim}\""));
         }
         for (week, (stages, hours)) in (1..).zip(&rows) {
             let mut sum = 0.0;
@@ -62,11 +75,12 @@ fn the_plans_have_every_stage_and_add_up() {
     let course = Course::parse(&text).unwrap();
     let wrong = complaints(&page, &course);
     assert!(wrong.is_empty(), "docs/src/plans.md:\n{}", wrong.join("\n"));
-    // Test the check itself: a missing stage, an extra hour, and a stage that does not exist.
+    // Test the check itself: a missing stage, an extra hour, an unknown stage, and a wrong mean.
     for (from, to, says) in [
         ("| 2AA | 3 |", "| 1 | 3 |", "stage 2AA is in no week"),
         ("| 3B | 7.5 |", "| 3B | 9 |", "the plan says 9 hours"),
         ("| 3C | 6.5 |", "| 3D | 6.5 |", "there is no stage 3D"),
+        ("takes 7.5 hours", "takes 6 hours", "must say \"a week takes 7.5 hours"),
     ] {
         assert!(page.contains(from), "no {from}");
         let wrong = complaints(&page.replacen(from, to, 1), &course);

@@ -1,4 +1,4 @@
-//! Tests two promises about the shape of the sources.
+//! Tests promises about the shape of the sources, and the pages that describe it.
 
 use std::path::Path;
 
@@ -33,4 +33,49 @@ fn the_reading_of_chapter_1_stays_short() {
         }
     }
     assert!((1_000..1_500).contains(&lines), "the files have {lines} lines");
+}
+
+/// Returns the names of the workspace's crates.
+fn crates(course: &Workspace) -> Vec<String> {
+    let manifest =
+        |path: &str| course.read(path).unwrap().parse::<toml_edit::DocumentMut>().unwrap();
+    let workspace = manifest("Cargo.toml");
+    let mut names = Vec::new();
+    for folder in workspace["workspace"]["members"].as_array().unwrap() {
+        let member = manifest(&format!("{}/Cargo.toml", folder.as_str().unwrap()));
+        names.push(member["package"]["name"].as_str().unwrap().to_owned());
+    }
+    names
+}
+
+#[test]
+fn the_architecture_lists_and_draws_every_crate() {
+    let course = course();
+    let page = course.read("docs/src/architecture.md").unwrap();
+    let picture = course.read("docs/src/img/crates.svg").unwrap();
+    let first_cells: Vec<&str> = page.lines().filter_map(|row| row.split('|').nth(1)).collect();
+    for name in crates(&course) {
+        let is_listed = first_cells.iter().any(|cell| cell.contains(&format!("`{name}`")));
+        assert!(is_listed, "the table in architecture.md lacks the crate {name}");
+        assert!(picture.contains(&format!(">{name}<")), "crates.svg lacks the crate {name}");
+    }
+}
+
+/// `.ci/run promise` checks only the releases in that table.
+#[test]
+fn the_changelog_has_one_heading_for_each_release() {
+    let course = course();
+    let mut releases = Vec::new();
+    for row in course.read("CONTRIBUTING.md").unwrap().lines() {
+        let cells: Vec<&str> = row.split('|').map(str::trim).collect();
+        if let ["", version, date, ..] = cells[..]
+            && version.starts_with(|first: char| first.is_ascii_digit())
+        {
+            releases.push(format!("## {version} ({date})"));
+        }
+    }
+    releases.reverse();
+    let changelog = course.read("CHANGELOG.md").unwrap();
+    let is_release = |line: &&str| line.starts_with("## ") && line.contains(" (20");
+    assert_eq!(changelog.lines().filter(is_release).collect::<Vec<_>>(), releases);
 }
