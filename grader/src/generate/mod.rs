@@ -15,7 +15,13 @@ pub use crate::model::{cut, markers};
 pub fn editor_files() -> crate::model::tree::Files {
     // Cargo locks the target folder during a build, so `cargo grade` would wait for the editor's
     // checks. And after a save, a check of all crates would take most of the processor.
-    let vscode = "{\n  \"rust-analyzer.cargo.targetDir\": true,\n  \"rust-analyzer.check.workspace\": false\n}\n";
+    // The text view of a chapter shows all answers that its boxes should hide.
+    let vscode = r#"{
+  "rust-analyzer.cargo.targetDir": true,
+  "rust-analyzer.check.workspace": false,
+  "workbench.editorAssociations": { "*.md": "vscode.markdown.preview.editor" }
+}
+"#;
     let files = [(".ignore", include_str!("templates/ignore")), (".vscode/settings.json", vscode)];
     files.map(|(path, text)| (path.to_owned(), crate::model::given::plain(text.as_bytes()))).into()
 }

@@ -93,7 +93,7 @@ pub fn pack(workspace: &Workspace, course: &Course, out: &Path) -> Result<String
     }
     Ok(text
         + &format!(
-            "Packed {packed} of your crates. Hand in {}\nNo test was run. `cargo grade --judge` runs them; a class may add hidden seeds.\n",
+            "Packed {packed} of your crates. Hand in {}\n`pack` runs no tests. `cargo grade --judge` runs them; a class may add hidden seeds.\n",
             out.display()
         ))
 }

@@ -10,7 +10,7 @@ use crate::support::Course;
 fn pack_takes_the_sources_and_warns_of_ignored_edits() {
     let course = Course::toy_starter("pack");
     let ran = course.grade(&["pack"]);
-    ran.ends(0).says("submission.zip").says("No test was run");
+    ran.ends(0).says("submission.zip").says("`pack` runs no tests");
     assert!(!ran.out.contains("note:"), "{}", ran.out);
 
     course.append("kv/src/lib.rs", "const A: &str = include_str!(\"notes.md\");\n");
