@@ -124,7 +124,9 @@ fn a_starter_records_its_original_files() {
 #[test]
 fn a_path_through_a_missing_folder_does_not_reach_existing_files() {
     let course = Course::toy("roundabout");
-    let _ = std::fs::remove_dir_all(course.root.join("typo"));
+    for earlier in ["typo", "new"] {
+        let _ = std::fs::remove_dir_all(course.root.join(earlier));
+    }
     course.write("mine/kv/src/lib.rs", "// my work\n");
     let reference = course.read(LIB);
     for command in ["handout", "start"] {
