@@ -112,7 +112,8 @@ impl Grade {
             }
         };
         let progress = app.progress();
-        let focused = focus::grade(&workspace, &course, &options, repeat, &progress)?;
+        let news = |text: &str| progress.say(text);
+        let focused = focus::grade(&workspace, &course, &options, repeat, &progress, &news)?;
         drop(progress);
         say(&tell(app, &workspace, &course, &focused)?);
         let mut graded = focused.graded;
@@ -153,20 +154,8 @@ impl Grade {
 fn tell(app: &App, workspace: &Workspace, course: &Course, focused: &Focused) -> Result<String> {
     let graded = &focused.graded;
     let (paint, report) = (app.paint(), &graded.report);
-    let mut text = table::with_unchanged(report, &focused.unchanged, paint);
-    let left_out: Vec<&str> = report
-        .stages
-        .iter()
-        .filter(|s| s.standing() == Standing::NotRun)
-        .map(|s| s.id.as_str())
-        .collect();
-    if let (Some(first), false) = (report.first_open(), left_out.is_empty()) {
-        text += &paint.dim(format!(
-            "Not run: {}. Stage {} comes first (--no-fail-fast runs them all).\n",
-            left_out.join(", "),
-            first.id
-        ));
-    }
+    let holes = Holes::find(workspace, course)?;
+    let mut text = focused.table(course, &holes, paint);
     let warm_up = report.stages.iter().find(|s| s.is_unscored());
     if let Some(stage) = warm_up.filter(|s| s.standing() == Standing::NotStarted)
         && report.first_open().is_some_and(|open| open.id != stage.id)
@@ -190,20 +179,7 @@ fn tell(app: &App, workspace: &Workspace, course: &Course, focused: &Focused) ->
         text += &paint.dim("No points: only some of the tests were selected.\n");
     }
     text += &table::another_look(report);
-    let holes = Holes::find(workspace, course)?;
-    if report.passed()
-        && !report.partial
-        && let Some((stage, _)) =
-            holes.next_from(course, report.last_passed().map(|s| s.id.as_str()))
-    {
-        text += &paint.dim(format!(
-            "Next: stage {}, {}. Read docs/src/{}, then run cargo grade {}.\n",
-            stage.id,
-            stage.title,
-            stage.chapter,
-            stage.id.to_lowercase()
-        ));
-    }
+    text += &paint.dim(focused.next_task(workspace, course, &holes)?);
     let explanation = focused.explain(workspace, course, &holes, 0, paint);
     if !explanation.is_empty() {
         text += &format!("\n{explanation}");

@@ -12,24 +12,37 @@ use crate::grading::cargo_build::{self, Built};
 use crate::grading::grade::{Options, wanted};
 use crate::grading::report::progress::Progress;
 use crate::grading::results::Results;
-use crate::model::course::{Course, Hole, Stage};
-use crate::model::holes::{Holes, State};
+use crate::model::course::{Course, Stage};
+use crate::model::holes::Holes;
 use crate::model::workspace::Workspace;
 
 /// The builds of one run.
 pub(crate) struct Builds<'a> {
-    pub workspace: &'a Workspace,
-    pub course: &'a Course,
-    pub holes: &'a Holes,
-    pub options: &'a Options,
-    pub progress: &'a Progress,
+    workspace: &'a Workspace,
+    course: &'a Course,
+    holes: &'a Holes,
+    options: &'a Options,
+    progress: &'a Progress,
     /// The build that has the programs of each stage, by its id.
-    pub done: BTreeMap<&'a str, Rc<Built>>,
+    done: BTreeMap<&'a str, Rc<Built>>,
     /// The compiler's warnings, one line each.
     pub warnings: Vec<String>,
+    /// The id of the stage whose first task this run has named last.
+    announced: Option<&'a str>,
 }
 
 impl<'a> Builds<'a> {
+    pub(crate) fn new(
+        workspace: &'a Workspace,
+        course: &'a Course,
+        holes: &'a Holes,
+        options: &'a Options,
+        progress: &'a Progress,
+    ) -> Self {
+        let (done, warnings) = (BTreeMap::new(), Vec::new());
+        Builds { workspace, course, holes, options, progress, done, warnings, announced: None }
+    }
+
     /// Returns the build with the programs of the first of the stages that are `left`.
     ///
     /// # Errors
@@ -38,15 +51,28 @@ impl<'a> Builds<'a> {
         if let Some(built) = self.done.get(&*left[0].id) {
             return Ok(Rc::clone(built));
         }
-        // The run passes over a warm-up, and over extra credit that is not begun.
-        let is_required = |stage: &&&Stage| stage.points > 0 && !stage.extra;
-        let next = *left.iter().find(is_required).unwrap_or(&left[0]);
-        let is_finished = left.iter().filter(is_required).all(|stage| self.open(stage).is_none());
+        let is_written = |stage: &Stage| self.holes.first_unwritten(stage).is_none();
+        let mut required = left.iter().copied().filter(|stage| stage.is_required());
+        // The run passes over a warm-up, and over extra credit that is not begun. But the student
+        // should learn that a warm-up is done before the first long build.
+        let next = match required.clone().next() {
+            Some(next) if !is_written(left[0]) || self.has_built(next)? => next,
+            _ => left[0],
+        };
+        let is_finished = required.clone().all(is_written);
         let is_near = |stage: &Stage| [left[0], next].iter().any(|s| s.package == stage.package);
         let mut stages = left.to_vec();
         stages.retain(|stage| is_finished || self.options.no_fail_fast || is_near(stage));
 
-        self.announce(next)?;
+        // The solved stages of a checkpoint will pass, so the task after them is certain already.
+        let task = if self.holes.is_given(next) {
+            required.find(|stage| !self.holes.is_given(stage))
+        } else {
+            Some(next)
+        };
+        if let Some(task) = task {
+            self.announce(task, task.id != next.id)?;
+        }
         let (wanted, colours) = (wanted(&stages, self.options.judge), self.options.colours);
         let built = Rc::new(cargo_build::build(self.workspace, &wanted, colours, self.progress)?);
         // Each call repeats the warnings of the earlier projects.
@@ -59,25 +85,33 @@ impl<'a> Builds<'a> {
         Ok(built)
     }
 
-    fn open(&self, stage: &'a Stage) -> Option<&'a Hole> {
-        stage.holes.iter().find(|hole| self.holes.state(&hole.id) == State::Unwritten)
+    fn has_built(&self, stage: &Stage) -> Result<bool> {
+        Ok(Results::load(self.workspace, self.course)?.has_built(self.course, &stage.package))
     }
 
     /// Before the first build of a stage's package, gives the student something to read.
-    fn announce(&self, stage: &'a Stage) -> Result<()> {
-        if let Some(hole) = self.open(stage)
-            && !self.progress.is_silent()
-            && !Results::load(self.workspace, self.course)?.has_built(self.course, &stage.package)
+    fn announce(&mut self, stage: &'a Stage, follows_solved_stages: bool) -> Result<()> {
+        let Some(hole) = self.holes.first_unwritten(stage) else { return Ok(()) };
+        if self.progress.is_silent()
+            || self.announced == Some(&stage.id)
+            || self.has_built(stage)?
         {
-            self.progress.interject(&format!(
-                "Stage {}: {}\n  first   {}\n  read    {}\n\
-                 You can begin to read now. Its tests are being built, which is slow only once.\n\n",
-                stage.id,
-                stage.title,
-                self.holes.describe(hole),
-                self.holes.reading(stage, hole)
-            ));
+            return Ok(());
         }
+        self.announced = Some(&stage.id);
+        let meanwhile = if follows_solved_stages {
+            let typed = stage.id.to_lowercase();
+            format!("The solved stages are tested first; cargo grade {typed} skips them.")
+        } else {
+            "Its tests are being built, which is slow only once.".to_owned()
+        };
+        self.progress.interject(&format!(
+            "Stage {}: {}\n  first   {}\n  read    {}\nYou can begin to read now. {meanwhile}\n\n",
+            stage.id,
+            stage.title,
+            self.holes.describe(hole),
+            self.holes.reading(stage, hole)
+        ));
         Ok(())
     }
 }

@@ -44,8 +44,10 @@ pub fn commands(
     let arguments: Vec<String> =
         arguments(&job).iter().map(|a| a.to_string_lossy().into_owned()).collect();
     let line = format!("{} {}", quoted(&job.program), arguments.join(" "));
-    let hole = course.hole(&test.after)?.1;
-    let spots = spots(workspace, course, hole)?;
+    let holes = Holes::find(workspace, course)?;
+    let suspects = holes.suspects(course, test);
+    let spots: Vec<Spot> =
+        suspects.iter().flat_map(|hole| spots(workspace, &holes, hole)).collect();
     let mut text = format!("{}, seed {seed}, is one process:\n\n  {line}\n", test.name);
     text += &format!("\nWith gdb:\n\n  rust-gdb --args {line}\n");
     for spot in &spots {
@@ -92,7 +94,7 @@ fn launch(root: &Path, program: &Path, arguments: &[String]) -> String {
 
 /// The places where the code of a hole begins: the first line after the opening brace of each of
 /// its functions.
-fn spots(workspace: &Workspace, course: &Course, hole: &Hole) -> Result<Vec<Spot>> {
+fn spots(workspace: &Workspace, holes: &Holes, hole: &Hole) -> Vec<Spot> {
     let mut spots = Vec::new();
     let mut bodies = Base::read(workspace).map(|base| base.bodies(&hole.id)).unwrap_or_default();
     // On the track, every message goes through one function.
@@ -109,8 +111,8 @@ fn spots(workspace: &Workspace, course: &Course, hole: &Hole) -> Result<Vec<Spot
     }
     // The reference has no record of cut bodies, so use the marker instead.
     if spots.is_empty() {
-        let marker = Holes::find(workspace, course)?.spot(&hole.id).cloned();
+        let marker = holes.spot(&hole.id).cloned();
         spots.extend(marker.map(|spot| Spot { line: spot.line + 1, ..spot }));
     }
-    Ok(spots)
+    spots
 }

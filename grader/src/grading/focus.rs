@@ -16,20 +16,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, Result};
 
 use crate::grading::determinism::{self, Earlier};
-use crate::grading::grade::{self, Graded, Options, Programs, Run};
+use crate::grading::finishes::Finishes;
+use crate::grading::grade::{self, Early, Graded, Options, Programs, Run};
 use crate::grading::passes::{Passes, Repeat};
 use crate::grading::report::explain::Context;
 use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;
-use crate::grading::report::{Report, StageReport, Standing, TestReport};
+use crate::grading::report::{Report, StageReport, Standing, TestReport, table};
 use crate::grading::run::Runner;
 use crate::grading::stage::StageRun;
 use crate::grading::verdict::Status;
 use crate::grading::{failures, lint, results};
 use crate::model::course::{Course, Stage, Test};
-use crate::model::holes::{Holes, State};
+use crate::model::holes::Holes;
 use crate::model::workspace::Workspace;
-use crate::student::tryout;
 use crate::student::upgrade::carried::Carried;
 
 /// A run, with the choice of the stage to explain.
@@ -37,29 +37,31 @@ pub struct Focused {
     /// The result of the selected stages.
     pub graded: Graded,
     /// The ids of the stages that count as passed without a run.
-    pub unchanged: BTreeSet<String>,
+    unchanged: BTreeSet<String>,
     /// The report of the stage to explain, if it is not the first stage that did not pass.
     other: Option<Report>,
     /// The warning about passed tests that do not repeat.
     warning: Option<String>,
 }
 
-/// Runs the selected tests, and chooses the stage to explain.
+/// Runs the selected tests, and chooses the stage to explain. `news` gets the text about each stage
+/// that turns green, unless `progress` is silent.
 pub fn grade(
     workspace: &Workspace,
     course: &Course,
     options: &Options,
     repeat: Repeat,
     progress: &Progress,
+    news: &dyn Fn(&str),
 ) -> Result<Focused> {
     let sources = results::checksum(workspace, course)?;
-    let early = |report, programs: &Programs| {
+    let failure = |report, programs: &Programs| {
         // The same error ends the run when the stage is complete.
         if let Ok(text) = early_explanation(workspace, course, report, programs, options, sources) {
             progress.interject(&text);
         }
     };
-    let early = (!progress.is_silent()).then_some(&early as _);
+    let early = (!progress.is_silent()).then_some(Early { failure: &failure, news });
     let earlier = Earlier::load(workspace);
     let Run { graded, programs, unchanged } =
         grade::with_programs(workspace, course, options, progress, repeat, early, sources)?;
@@ -140,7 +142,7 @@ fn other_stage(
     for stage in course.stages.iter().filter(|stage| stage.package == open.package) {
         let is_open = stage.id == open.id;
         // No stage builds on extra credit. A later stage that is half written has its own mistakes.
-        let unfinished = stage.holes.iter().any(|h| holes.state(&h.id) == State::Unwritten);
+        let unfinished = holes.first_unwritten(stage).is_some();
         if !is_open && (stage.extra || (later && unfinished)) {
             continue;
         }
@@ -168,6 +170,40 @@ impl Focused {
         self.other.as_ref().unwrap_or(&self.graded.report).first_open()?.first_failure()
     }
 
+    /// Renders the table of results, and the line about the stages that were not run. That line is
+    /// all that a stage gets if the student has not begun it.
+    pub(crate) fn table(&self, course: &Course, holes: &Holes, paint: Paint) -> String {
+        let report = &self.graded.report;
+        let not_run = report.stages.iter().filter(|stage| stage.standing() == Standing::NotRun);
+        let not_run: Vec<&str> = not_run.map(|stage| stage.id.as_str()).collect();
+        let has_no_row = |stage: &&Stage| {
+            !report.judge && not_run.contains(&&*stage.id) && holes.is_untouched(stage)
+        };
+        let hidden = course.stages.iter().filter(has_no_row).map(|s| s.id.clone()).collect();
+        let mut text = table::for_student(report, &self.unchanged, &hidden, paint);
+        if let Some(first) = report.first_open().filter(|_| !not_run.is_empty()) {
+            text += &paint.dim(format!(
+                "Not run: {}. Stage {} comes first (--no-fail-fast runs them all).\n",
+                not_run.join(", "),
+                first.id
+            ));
+        }
+        text
+    }
+
+    /// Names the next task if all stages have passed. Otherwise the explanation has it.
+    ///
+    /// # Errors
+    /// See [`Finishes::load`].
+    pub(crate) fn next_task(
+        &self,
+        workspace: &Workspace,
+        course: &Course,
+        holes: &Holes,
+    ) -> Result<String> {
+        Ok(Finishes::load(workspace, course, holes)?.next_task(&self.graded.report))
+    }
+
     /// Explains the failure with this number, counted from 0. Empty if all tests passed.
     pub fn explain(
         &self,
@@ -192,11 +228,7 @@ impl Focused {
             text += if text.is_empty() { "" } else { "\n" };
             text += &paint.open(warning);
         }
-        match tryout::offer(workspace, course, holes, &self.graded.report) {
-            Some(offer) if text.is_empty() => paint.good(offer),
-            Some(offer) => format!("{}\n{text}", paint.good(offer)),
-            None => text,
-        }
+        text
     }
 
     /// Says why the explanation is about another stage.

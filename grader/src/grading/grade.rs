@@ -20,11 +20,13 @@ use sim_base::harness::former_names;
 use crate::grading::builds::Builds;
 use crate::grading::cargo_build::{Built, Wanted};
 use crate::grading::failures;
+use crate::grading::finishes::Finishes;
 use crate::grading::focus;
 use crate::grading::limits;
 use crate::grading::milestones;
 use crate::grading::passes::{Passes, Repeat};
 use crate::grading::process;
+use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;
 use crate::grading::report::{Report, StageReport, TestReport};
 use crate::grading::results::{self, Results};
@@ -146,12 +148,19 @@ pub fn first_failure(
     course: &Course,
     options: &Options,
 ) -> Result<Option<TestReport>> {
-    let focused = focus::grade(workspace, course, options, Repeat::All, &Progress::silent())?;
+    let focused =
+        focus::grade(workspace, course, options, Repeat::All, &Progress::silent(), &|_| {})?;
     Ok(focused.first_failure().cloned())
 }
 
-/// Takes the report of an unfinished run, and the programs of the stage whose failure is certain.
-pub(crate) type EarlyReport<'a> = &'a (dyn Fn(Report, &Programs) + Sync);
+/// The functions that tell a waiting student what is certain before the run ends.
+#[derive(Clone, Copy)]
+pub(crate) struct Early<'a> {
+    /// Takes the report so far, and the programs of the stage whose failure is certain.
+    pub failure: &'a (dyn Fn(Report, &Programs) + Sync),
+    /// Takes the text about a stage that has turned green.
+    pub news: &'a dyn Fn(&str),
+}
 
 /// The result of a run, with details for [`focus`].
 pub(crate) struct Run {
@@ -162,15 +171,15 @@ pub(crate) struct Run {
     pub unchanged: BTreeSet<String>,
 }
 
-/// Like [`grade`], but can leave out unchanged stages, and report a failure early. `sources` is
-/// the current [`results::checksum`].
+/// Like [`grade`], but can leave out unchanged stages, and tell results early. `sources` is the
+/// current [`results::checksum`].
 pub(crate) fn with_programs(
     workspace: &Workspace,
     course: &Course,
     options: &Options,
     progress: &Progress,
     repeat: Repeat,
-    early: Option<EarlyReport<'_>>,
+    early: Option<Early<'_>>,
     sources: u32,
 ) -> Result<Run> {
     let selected = select_tests(&course.select(&options.stages)?, options)?;
@@ -189,14 +198,23 @@ pub(crate) fn with_programs(
     };
     let (holes, scratch) = (Holes::find(workspace, course)?, &workspace.scratch());
     let carried = Carried::read(workspace)?.still_valid(course, &holes);
-    let (holes, done, warnings) = (&holes, BTreeMap::new(), Vec::new());
-    let mut builds = Builds { workspace, course, holes, options, progress, done, warnings };
+    let holes = &holes;
+    let mut builds = Builds::new(workspace, course, holes, options, progress);
     let mut passes = Passes::load(workspace);
     // A scratch copy has other code than the student's.
     let is_usual = !report.partial
         && !options.judge
         && options.seed.is_none()
         && workspace.shared_target.is_none();
+    let mut finishes = Finishes::load(workspace, course, holes)?;
+    let mut tell_news = |at: usize, found: &StageReport| {
+        let paint = Paint::detect(!options.colours);
+        if let Some(early) = early
+            && let Some(news) = finishes.note(stages[at], found, &stages[at + 1..], paint)
+        {
+            (early.news)(&news);
+        }
+    };
     let (mut used, mut unchanged) = (BTreeMap::new(), BTreeSet::new());
     for (at, (stage, tests)) in selected.iter().enumerate() {
         let mut found = stage_report(stage, tests, &carried);
@@ -219,15 +237,16 @@ pub(crate) fn with_programs(
         if repeat == Repeat::Changed && stamp.is_some_and(|stamp| passes.has(stage, stamp)) {
             found.tests.iter_mut().for_each(|test| test.outcome.status = Status::Pass);
             unchanged.insert(stage.id.clone());
+            tell_news(at, &found);
             report.stages.push(found);
             continue;
         }
-        let tell = early.filter(|_| is_first_open).map(|early| {
+        let tell = early.filter(|_| is_first_open).map(|Early { failure, .. }| {
             |mut found| {
                 if !milestones::mark_unwritten(workspace, (course, stage), holes, &mut found) {
                     let mut report = report.clone();
                     report.stages.push(found);
-                    early(report, &programs);
+                    failure(report, &programs);
                 }
             }
         });
@@ -240,6 +259,7 @@ pub(crate) fn with_programs(
             && passes.is_current(&programs.test, &runner)
         {
             passes.note(&found, stamp);
+            tell_news(at, &found);
         }
         used.insert(stage.id.clone(), programs);
         report.stages.push(found);

@@ -21,7 +21,12 @@ const FACT: &str = "this call into your code never returned: ";
 pub(crate) fn never_returned(outcome: &Outcome) -> bool {
     outcome.status == Status::Undecided
         || outcome.status == Status::Fail && outcome.seed.is_none()
-        || outcome.facts.iter().any(|fact| fact.starts_with(FACT))
+        || is_known(outcome)
+}
+
+/// Returns true if [`add`] has found the call.
+pub(crate) fn is_known(outcome: &Outcome) -> bool {
+    outcome.facts.iter().any(|fact| fact.starts_with(FACT))
 }
 
 /// Runs `job` again, and adds the call and its seed to the outcome if it finds them.

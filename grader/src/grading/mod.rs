@@ -11,7 +11,8 @@
 //! [`focus`] chooses the failure to explain, and [`failures`] remembers it for the hints.
 //! [`determinism`] compares runs, and [`lint`] finds likely causes when they differ. [`last_call`]
 //! finds an endless loop, and [`milestones`] the unwritten parts of a student's own Raft.
-//! [`report`] prints the table, the explanation and the JSON file.
+//! [`finishes`] says when a stage is done. [`report`] prints the table, the explanation and the
+//! JSON file.
 //!
 //! [`replay`] repeats one run, and [`debugger`] prepares it for a debugger. [`view`] and [`viewer`]
 //! show it as a page. [`demo`] plays a famous failure.
@@ -23,6 +24,7 @@ pub mod debugger;
 pub mod demo;
 pub(crate) mod determinism;
 pub(crate) mod failures;
+mod finishes;
 pub(crate) mod focus;
 mod freshness;
 pub mod grade;

@@ -18,6 +18,7 @@ use std::fs;
 use std::io::{BufRead, Write, stdin};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -28,7 +29,6 @@ use crate::grading::grade::Options;
 use crate::grading::passes::Repeat;
 use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;
-use crate::grading::report::table;
 use crate::model::course::Course;
 use crate::model::holes::Holes;
 use crate::model::tree;
@@ -37,6 +37,9 @@ use crate::student::hint;
 
 /// The debounce interval: a change counts as complete after this long without events.
 const QUIET: Duration = Duration::from_millis(300);
+
+/// Empties the terminal and its history, and moves the cursor to the top.
+const CLEAR: &str = "\x1b[2J\x1b[3J\x1b[H";
 
 enum Event {
     Changed(Vec<PathBuf>),
@@ -57,7 +60,8 @@ pub fn watch(workspace: &Workspace, options: &Options, plain: bool) -> Result<()
     let mut shown = 0;
     let mut course = workspace.course()?;
     let mut events = Events { channel: events, waiting: VecDeque::new() };
-    let mut graded = round(workspace, &course, options, &asked, plain, &mut events);
+    let news = News::default();
+    let mut graded = round(workspace, &course, options, &asked, plain, &news, &mut events);
     loop {
         match events.next() {
             Event::Changed(paths) => {
@@ -71,7 +75,7 @@ pub fn watch(workspace: &Workspace, options: &Options, plain: bool) -> Result<()
                     None => options.stages.clone(),
                 };
                 shown = 0;
-                graded = round(workspace, &course, options, &asked, plain, &mut events);
+                graded = round(workspace, &course, options, &asked, plain, &news, &mut events);
             }
             Event::Key(key) => match key.trim() {
                 "q" | "quit" => return Ok(()),
@@ -80,7 +84,9 @@ pub fn watch(workspace: &Workspace, options: &Options, plain: bool) -> Result<()
                     shown += 1;
                     say(&failure(workspace, &course, graded.as_ref(), shown, paint));
                 }
-                "" => graded = round(workspace, &course, options, &asked, plain, &mut events),
+                "" => {
+                    graded = round(workspace, &course, options, &asked, plain, &news, &mut events)
+                }
                 other => say(&format!(
                     "`{other}` is not a key. Keys: h hint, n next failure, Enter grade again, q quit\n"
                 )),
@@ -212,6 +218,21 @@ fn affected(
     stages[first.min().unwrap_or(0)..].iter().map(|s| s.id.clone()).collect()
 }
 
+/// The texts about stages that have turned green since the last result. A run prints each at once,
+/// but its result clears the screen. A run that a change has ended leaves them to the next one.
+#[derive(Default)]
+struct News(Mutex<String>);
+
+impl News {
+    fn add(&self, text: &str) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push_str(text);
+    }
+
+    fn take(&self) -> String {
+        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
 /// Grades and prints the result. Returns `None` after an error, or if a change has ended the run.
 fn round(
     workspace: &Workspace,
@@ -219,14 +240,20 @@ fn round(
     options: &Options,
     asked: &[String],
     plain: bool,
+    news: &News,
     events: &mut Events,
 ) -> Option<Focused> {
     let paint = Paint::detect(plain);
     let repeat = Repeat::of(options.stages.is_empty());
     let options = Options { stages: asked.to_vec(), ..options.clone() };
     let progress = Progress::detect(plain);
+    let tell = |text: &str| {
+        progress.say(text);
+        news.add(text);
+    };
     let result = thread::scope(|scope| {
-        let run = scope.spawn(|| focus::grade(workspace, course, &options, repeat, &progress));
+        let run =
+            scope.spawn(|| focus::grade(workspace, course, &options, repeat, &progress, &tell));
         if events.changes_before(|| run.is_finished()) {
             progress.cancel();
             return None;
@@ -234,18 +261,20 @@ fn round(
         run.join().ok()
     })?;
     drop(progress);
-    let clear = if paint.colours() { "\x1b[2J\x1b[3J\x1b[H" } else { "\n" };
+    let news = news.take();
+    let top = if paint.colours() { format!("{CLEAR}{news}") } else { "\n".to_owned() };
     let focused = match result {
         Ok(focused) => focused,
         Err(e) => {
-            say(&format!("{clear}{e:#}\n\nWaiting for a change. q quit\n"));
+            say(&format!("{top}{e:#}\n\nWaiting for a change. q quit\n"));
             return None;
         }
     };
     let notes = crate::model::given::notes(workspace, course);
-    let table = table::with_unchanged(&focused.graded.report, &focused.unchanged, paint);
-    say(&format!("{clear}{notes}{table}\n"));
+    let holes = Holes::find(workspace, course).unwrap_or_default();
+    say(&format!("{top}{notes}{}\n", focused.table(course, &holes, paint)));
     say(&failure(workspace, course, Some(&focused), 0, paint));
+    say(&paint.dim(focused.next_task(workspace, course, &holes).unwrap_or_default()));
     say(&paint.dim("\nWaiting for a change. Keys, then Enter: h hint, n next failure, q quit\n"));
     Some(focused)
 }

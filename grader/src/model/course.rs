@@ -296,6 +296,11 @@ impl Stage {
         self.points == 0 && !self.extra
     }
 
+    /// Returns true if the stage counts towards the course's points.
+    pub(crate) fn is_required(&self) -> bool {
+        self.points > 0 && !self.extra
+    }
+
     /// The sum of the weights of all tests.
     pub fn weight(&self) -> u32 {
         self.tests.iter().map(|t| t.weight).sum()

@@ -10,7 +10,7 @@ use std::fmt;
 
 use anyhow::Result;
 
-use crate::model::course::{Course, Hole, Stage};
+use crate::model::course::{Course, Hole, Stage, Test};
 use crate::model::guesses::{self, Guesses};
 use crate::model::markers;
 use crate::model::steps::{self, Step};
@@ -130,6 +130,25 @@ impl Holes {
         }
     }
 
+    /// Returns the first hole of a stage that is not written.
+    pub(crate) fn first_unwritten<'a>(&self, stage: &'a Stage) -> Option<&'a Hole> {
+        stage.holes.iter().find(|hole| self.state(&hole.id) == State::Unwritten)
+    }
+
+    /// Returns true if a stage has holes, and none of them is written.
+    pub(crate) fn is_untouched(&self, stage: &Stage) -> bool {
+        self.are_all(stage, State::Unwritten)
+    }
+
+    /// Returns true if a stage has the course's solutions, as in a checkpoint.
+    pub(crate) fn is_given(&self, stage: &Stage) -> bool {
+        self.are_all(stage, State::Reference)
+    }
+
+    fn are_all(&self, stage: &Stage, state: State) -> bool {
+        !stage.holes.is_empty() && stage.holes.iter().all(|hole| self.state(&hole.id) == state)
+    }
+
     /// Returns the place of a hole, if its call or marker is still there.
     pub fn spot(&self, id: &str) -> Option<&Spot> {
         self.unwritten.get(id).or_else(|| self.reference.get(id)).and_then(|spots| spots.first())
@@ -186,6 +205,12 @@ impl Holes {
         let written = self.guesses.of(test).iter().filter(|id| self.state(id) != State::Unwritten);
         let listed: Vec<&Hole> = written.filter_map(|id| find(id)).take(guesses::MAX).collect();
         if listed.is_empty() { otherwise.and_then(find).into_iter().collect() } else { listed }
+    }
+
+    /// Works like [`guess`](Self::guess) for commands that need a hole. Without a better guess,
+    /// that is the last one that the test needs.
+    pub(crate) fn suspects<'a>(&self, course: &'a Course, test: &Test) -> Vec<&'a Hole> {
+        self.guess(course, &test.name, Some(&test.after))
     }
 
     /// Describes a hole: `hole 1.write in file:line (about 15 minutes)`.

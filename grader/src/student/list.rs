@@ -23,7 +23,8 @@ pub struct Known<'a> {
 /// Renders the stages with their holes and tests.
 pub fn render(course: &Course, stages: &[&Stage], known: &Known<'_>, paint: Paint) -> String {
     let holes = known.holes;
-    let current = known.results.current_failure(course, holes);
+    let failure = known.results.current_failure(course, holes);
+    let suspect = failure.and_then(|test| holes.suspects(course, test).first().copied());
     let mut text = String::new();
     for stage in stages {
         let minutes: u32 = stage.holes.iter().map(|h| h.minutes).sum();
@@ -45,7 +46,7 @@ pub fn render(course: &Course, stages: &[&Stage], known: &Known<'_>, paint: Pain
             }
             let indent = if step.is_some() { "  " } else { "" };
             let mut state = state(stage, hole, known, paint);
-            if current.is_some_and(|test| test.after == hole.id) {
+            if suspect.is_some_and(|suspect| suspect.id == hole.id) {
                 state += &paint.bad(", has the first failure");
             }
             let place = holes.spot(&hole.id).map_or_else(|| hole.file.clone(), ToString::to_string);

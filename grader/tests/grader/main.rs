@@ -21,6 +21,7 @@ mod cutting;
 mod daily_loop;
 mod demo;
 mod determinism;
+mod finishing;
 mod first_failure;
 mod fixtures;
 mod former_names;

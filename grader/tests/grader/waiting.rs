@@ -34,6 +34,18 @@ fn a_package_is_announced_and_built_when_the_run_reaches_it() {
 }
 
 #[test]
+fn a_checkpoint_names_its_first_task_before_it_builds_the_solved_stages() {
+    let reference = Course::toy("first-task-reference");
+    let course = Course { root: crate::support::scratch().join("first-task") };
+    let _ = fs::remove_dir_all(&course.root);
+    reference.grade(&["handout", course.root.to_str().unwrap(), "--checkpoint", "2"]).ends(0);
+    split_off_stage_2(&course);
+    let first = course.grade(&[]);
+    first.says("1 A map 3/3").omits("is done").complains("cargo grade 2 skips them");
+    assert_eq!(first.err.matches("first   hole 2.scan").count(), 1, "{}", first.err);
+}
+
+#[test]
 fn a_finished_tree_is_built_at_once() {
     let course = Course::toy("one-build");
     split_off_stage_2(&course);

@@ -1,28 +1,28 @@
 //! Tests `--watch`: a change starts a new run, keys are answered, and `q` quits.
 
 use std::io::{BufRead, BufReader, Write};
-use std::process::Stdio;
+use std::process::{Child, ChildStdin, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 use crate::support::Course;
 
-fn wait_for(lines: &Receiver<String>, part: &str) {
+/// Waits for a line with this part, and returns the lines before it.
+pub fn wait_for(lines: &Receiver<String>, part: &str) -> String {
     let mut seen = Vec::new();
     loop {
         match lines.recv_timeout(Duration::from_secs(60)) {
-            Ok(line) if line.contains(part) => return,
+            Ok(line) if line.contains(part) => return seen.join("\n"),
             Ok(line) => seen.push(line),
             Err(_) => panic!("no {part:?} in:\n{}", seen.join("\n")),
         }
     }
 }
 
-#[test]
-fn a_change_triggers_grading_and_keys_work() {
-    let course = Course::toy_starter("watch");
+/// Starts `grade` with these arguments. Returns the process, its keyboard, and its lines.
+pub fn watch(course: &Course, arguments: &[&str]) -> (Child, ChildStdin, Receiver<String>) {
     let mut child = course
-        .command(&["--watch", "--backstop", "600"])
+        .command(arguments)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -33,7 +33,14 @@ fn a_change_triggers_grading_and_keys_work() {
     std::thread::spawn(move || {
         BufReader::new(stdout).lines().map_while(Result::ok).try_for_each(|l| sender.send(l))
     });
-    let mut keys = child.stdin.take().unwrap();
+    let keys = child.stdin.take().unwrap();
+    (child, keys, lines)
+}
+
+#[test]
+fn a_change_triggers_grading_and_keys_work() {
+    let course = Course::toy_starter("watch");
+    let (mut child, mut keys, lines) = watch(&course, &["--watch", "--backstop", "600"]);
     wait_for(&lines, "Start here.");
     wait_for(&lines, "Waiting for a change");
     writeln!(keys, "h").unwrap();

@@ -96,7 +96,9 @@ impl Context<'_> {
                 "the test gave no verdict, even when it ran again alone. It counts neither as passed nor as failed. To find an endless loop, start the test in a debugger, press Ctrl-C, and type bt. If your code is not the cause, ask your instructor",
             );
         }
-        let has_guess = !undecided && !lint::is_about_determinism(&test.name);
+        // A slow machine also leaves a test undecided, so only an endless call points to a hole.
+        let is_mistake = !undecided || last_call::is_known(outcome);
+        let has_guess = is_mistake && !lint::is_about_determinism(&test.name);
         let likely = if has_guess { self.likely_holes(test) } else { Vec::new() };
         text += &self.row("hole", &guess(&likely));
         let seed = outcome.seed.or(report.seed).unwrap_or(1);

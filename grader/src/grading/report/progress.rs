@@ -32,6 +32,8 @@ pub struct Progress {
 #[derive(Default)]
 struct Shared {
     stop: AtomicBool,
+    /// True if the progress is printed as ordinary lines, and not redrawn.
+    words: bool,
     state: Mutex<State>,
 }
 
@@ -52,7 +54,7 @@ impl Progress {
     /// Shows a line if standard error is a terminal. Otherwise prints plain lines during long work.
     pub fn detect(plain: bool) -> Self {
         let words = plain || !stderr().is_terminal() || !super::paint::enable_escape_codes();
-        let shared = Arc::new(Shared::default());
+        let shared = Arc::new(Shared { words, ..Shared::default() });
         let drawn = Arc::clone(&shared);
         let drawer = thread::spawn(move || {
             let (started, mut due) = (Instant::now(), SILENCE);
@@ -135,6 +137,17 @@ impl Progress {
     pub(crate) fn interject(&self, text: &str) {
         // The lock keeps the line from being drawn into the text. Standard error may be closed.
         let _ = write!(stderr().lock(), "\n{text}");
+    }
+
+    /// Ends the current phase, and prints a text on standard output in the place of the line.
+    pub(crate) fn say(&self, text: &str) {
+        self.done();
+        // The lock keeps the line from being drawn into the text.
+        let _line = stderr().lock();
+        if self.shared.as_ref().is_some_and(|shared| !shared.words) {
+            draw("");
+        }
+        super::paint::say(text);
     }
 
     fn change(&self, f: impl FnOnce(&mut State)) {

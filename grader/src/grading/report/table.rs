@@ -9,13 +9,15 @@ use crate::grading::verdict::Status;
 
 /// Renders the table as text.
 pub fn render(report: &Report, paint: Paint) -> String {
-    with_unchanged(report, &BTreeSet::new(), paint)
+    for_student(report, &BTreeSet::new(), &BTreeSet::new(), paint)
 }
 
-/// Renders the table, and marks the stages with these ids, which have passed in an earlier run.
-pub(crate) fn with_unchanged(
+/// Renders the table. The stages with the ids in `unchanged` have passed in an earlier run, and get
+/// a mark. Those in `hidden` get no row, but count in the total.
+pub(crate) fn for_student(
     report: &Report,
     unchanged: &BTreeSet<String>,
+    hidden: &BTreeSet<String>,
     paint: Paint,
 ) -> String {
     let is_unchanged = |stage: &StageReport| unchanged.contains(&stage.id);
@@ -30,7 +32,7 @@ pub(crate) fn with_unchanged(
     let mut text = String::new();
     text += &paint.dim(line(&head, &widths, ""));
     text.push('\n');
-    for (stage, row) in report.stages.iter().zip(&rows) {
+    for (stage, row) in report.stages.iter().zip(&rows).filter(|(s, _)| !hidden.contains(&s.id)) {
         text += &line(row, &widths, &word(stage.standing(), paint));
         if is_unchanged(stage) {
             text += &paint.dim(", unchanged");

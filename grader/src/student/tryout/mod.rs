@@ -24,9 +24,7 @@ use anyhow::{Context, Result};
 use crate::grading::cargo_build;
 use crate::grading::report::paint::{Paint, say};
 use crate::grading::report::progress::Progress;
-use crate::grading::report::{Report, Standing};
-use crate::model::course::Course;
-use crate::model::holes::{Holes, State};
+use crate::model::holes::Holes;
 use crate::model::track;
 use crate::model::workspace::Workspace;
 use rig::Rig;
@@ -123,24 +121,6 @@ impl Reach {
         let found = names.iter().position(|name| name.eq_ignore_ascii_case(stage));
         found.with_context(|| format!("no system ends at `{stage}`; use {}", names.join(", ")))
     }
-}
-
-/// Returns the line that offers this command, if the report shows that its last stage has just
-/// turned green. The offer ends when the student writes a hole of a later stage.
-pub(crate) fn offer(
-    workspace: &Workspace,
-    course: &Course,
-    holes: &Holes,
-    report: &Report,
-) -> Option<String> {
-    let reach = Reach::of(workspace).ok()?;
-    let system = SYSTEMS.get(reach.written.checked_sub(1)?)?;
-    let last = course.stages.iter().rposition(|stage| stage.id.starts_with(system.after))?;
-    let mut later = course.stages[last + 1..].iter().flat_map(|stage| &stage.holes);
-    let graded = report.stages.iter().find(|stage| stage.id == course.stages[last].id)?;
-    let is_green = !report.partial && graded.standing() == Standing::Passed;
-    (is_green && later.all(|hole| holes.state(&hole.id) == State::Unwritten))
-        .then(|| format!("Your code can now run as {}. To see it: cargo grade try\n", system.what))
 }
 
 /// Builds and plays a system. Returns false if it is not written, does not compile, or fails.

@@ -93,6 +93,7 @@ fn forget(root: &Path) {
     for state in [
         "results.json",
         "passed.json",
+        "finishes.json",
         "given-up.json",
         "hints.json",
         "failures.json",

@@ -35,7 +35,7 @@ fn a_starter_runs_its_servers_without_extra_credit() {
 
         starter.solve("1");
         let graded = starter.cargo(&["grade", "1"]).output().unwrap();
-        has(&said(&graded), &["can now run as one store", "cargo grade try"]);
+        has(&said(&graded), &["Stage 1 is done: 8 points.", "To see it: cargo grade try"]);
         stays(&starter, &["one store"]);
         refuses(&starter, "raftkv", &["--id", "1", "--peers", "1=127.0.0.1:0"], "2AA");
     }
@@ -84,7 +84,12 @@ fn plays_an_election(starter: &Starter) {
     let play =
         |words: &str| starter.cargo(&["grade", "play"]).args(words.split(' ')).output().unwrap();
     std::fs::write(starter.root.join("mine.play"), "timeout n2\nrun\nexpect leader n2").unwrap();
-    for argument in ["mine.play", "docs/scripts/split-vote.play", "--explore --walks 50"] {
+    for argument in [
+        "mine.play",
+        "docs/scripts/election.play",
+        "docs/scripts/split-vote.play",
+        "--explore --walks 50",
+    ] {
         let played = play(argument);
         assert!(played.status.success(), "{}", said(&played));
     }
