@@ -9,7 +9,6 @@ use grader::cli::author::{Check, Handout, Similar, Sweep, Tool, Viva, Zoo};
 use grader::cli::{App, say, success};
 use grader::grading::grade::Options;
 use grader::model::course::Course;
-use grader::model::guesses::Guesses;
 use grader::model::workspace::Workspace;
 use grader::model::{track, tree};
 use grader::student::list::{self, count};
@@ -69,12 +68,15 @@ fn check(args: Check, app: &App) -> Result<ExitCode> {
 fn handout(args: Handout, app: &App) -> Result<ExitCode> {
     let course = app.workspace.course()?;
     let dir = app.here.join(args.dir);
-    let scope = Scope {
+    let mut scope = Scope {
         until: args.until,
         stages: args.stages,
         checkpoint: args.checkpoint,
         assistant: args.assistant,
     };
+    if app.starts_course() {
+        scope = scope.without_solved_stages(&course)?;
+    }
     let make = || handout::write(&app.workspace, &course, &dir, &scope, app.is_guided());
     let files = app.during("making the starter", make)?;
     let solved: Vec<&str> = scope.solved(&course)?.iter().map(|s| s.id.as_str()).collect();
@@ -86,6 +88,10 @@ fn handout(args: Handout, app: &App) -> Result<ExitCode> {
     };
     say(&format!("{what}.\n"));
     if app.starts_course() {
+        if let Some(last) = solved.last() {
+            let typed = last.to_lowercase();
+            say(&format!("A solved stage is tested only if you name it: cargo grade {typed}\n"));
+        }
         let (clone, starter) = (Workspace::find(&app.here)?, Workspace::find(&dir)?);
         say(&app.during("copying the builds", || start::prepare(&clone, &starter))?);
     }
@@ -138,19 +144,12 @@ fn zoo(args: Zoo, app: &App) -> Result<ExitCode> {
     for complaint in &misleading {
         say(&format!("\n{complaint}\n"));
     }
-    let aim = zoo::guesses::Aim::of(&app.workspace, &course, &bugs, &findings)?;
-    say(&aim.render());
     if let Some(file) = args.json {
         zoo::json(&findings, &file)?;
     }
     let is_good = match &args.mutants {
         None => {
-            // The share counts only for the whole zoo of a course that has guesses.
-            let must_aim = args.what.is_empty() && !Guesses::read(&app.workspace).is_empty();
-            broken.is_empty()
-                && misleading.is_empty()
-                && findings.iter().all(zoo::Finding::is_good)
-                && (aim.is_good() || !must_aim)
+            broken.is_empty() && misleading.is_empty() && findings.iter().all(zoo::Finding::is_good)
         }
         Some(_) => zoo::mutants::open(&app.workspace, &findings, &bugs)? == 0,
     };

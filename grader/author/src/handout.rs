@@ -108,6 +108,21 @@ impl Scope {
         Ok(&course.stages[..at.unwrap_or(0)])
     }
 
+    /// Grades only the stages from the checkpoint on, so that the solved ones run on request.
+    ///
+    /// # Errors
+    /// The checkpoint matches no stage.
+    pub(crate) fn without_solved_stages(self, course: &Course) -> Result<Self> {
+        let solved = self.solved(course)?;
+        let Some(first) = course.stages.get(solved.len()).filter(|_| !solved.is_empty()) else {
+            return Ok(self);
+        };
+        // Extra credit stands at the end of the course, so its id tells its place.
+        let is_graded = |s: &&Stage| s.id >= first.id && !s.is_on_request();
+        let stages = course.stages[solved.len()..].iter().filter(is_graded);
+        Ok(Scope { stages: stages.map(|stage| stage.id.clone()).collect(), ..self })
+    }
+
     /// The stages before the last graded one that are neither graded nor solved. Tests that need
     /// their code fail until the student adds it.
     ///

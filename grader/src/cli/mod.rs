@@ -66,6 +66,9 @@ enum Command {
         /// Name the helpers and the steps above the holes of all stages, not only up to 2AA
         #[arg(long)]
         guided: bool,
+        /// Begin at this stage; the earlier ones come solved, and are tested only if you name them
+        #[arg(long, value_name = "STAGE")]
+        checkpoint: Option<String>,
     },
     List(student::List),
     Explain(grading::Explain),
@@ -197,9 +200,9 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
     upgrade::carried::record(&app.workspace)?;
     match cli.command {
         None => cli.grade.run(&app),
-        Some(Command::Start { dir, guided }) => {
+        Some(Command::Start { dir, guided, checkpoint }) => {
             let (stages, assistant) = (Vec::new(), author::Assistant::default());
-            let options = author::Handout { dir, until: None, stages, checkpoint: None, assistant };
+            let options = author::Handout { dir, until: None, stages, checkpoint, assistant };
             run_tool(Tool::Handout(options), &App { guided, starts: true, ..app })
         }
         Some(Command::List(list)) => list.run(&app),

@@ -168,17 +168,46 @@ fn a_failure_and_its_hint_name_the_likely_holes() {
 }
 
 #[test]
-fn the_zoo_fails_if_the_guesses_are_wrong() {
+fn the_list_and_the_debugger_follow_the_guess() {
+    let course = Course::toy_starter("guess-followers");
+    crate::student::write_stage_1(&course);
+    course.inject(LIB, "Store::put", "if self.pairs.contains_key(key) { return; }");
+    course.write(GUESSES, "stage1::get::the_last_put_wins 1.put 1.get\n");
+    course.grade(&[]).ends(1);
+    let list = course.grade(&["list"]).out;
+    let marked: Vec<&str> = list.lines().filter(|line| line.contains("first failure")).collect();
+    assert!(matches!(marked[..], [line] if line.contains("hole 1.put")), "{list}");
+
+    let source = course.read(LIB);
+    let first_line = |function| 2 + source.lines().position(|l| l.contains(function)).unwrap();
+    let breaks = ["fn put(", "fn len(", "fn get("]
+        .map(|function| format!("(gdb) break {LIB}:{}", first_line(function)));
+    course.grade(&["replay", "last_put", "--debugger"]).says(&breaks.join(" "));
+}
+
+#[test]
+fn an_undecided_test_names_a_hole_only_if_a_call_never_returned() {
+    let course = Course::toy("guess-of-a-hang");
+    let hang = "if self.len() > 0 { loop { std::thread::park(); } }";
+    course.inject(LIB, "Store::scan", hang);
+    let grade = || course.grade(&["2", "--backstop", "2"]);
+    grade().says("undecided: stage2::scan").omits("a guess");
+    // The toy has no simulator, which would write this file.
+    let open_call = r#"if let Ok(file) = std::env::var("TINYKV_OPEN_CALL") {
+        std::fs::write(file, "1 1 scan").unwrap();
+    }"#;
+    course.inject(LIB, "Store::scan", open_call);
+    grade().says("undecided: stage2::scan").says("never returned: scan").says("a guess: 2.scan in");
+}
+
+#[test]
+fn the_guesses_must_exist_but_need_not_fit_the_zoo() {
     let course = Course::toy("zoo-guesses");
     let put = "        self.pairs.insert(key.to_owned(), value.to_owned());";
     let keep = "        self.pairs.entry(key.to_owned()).or_insert(value.to_owned());";
     patch(&course, "1-01", "1", put, keep);
     course.write(GUESSES, "stage1::get::the_last_put_wins 1.get\n");
-    let lacks =
-        "right for 0 of 1 bugs in holes. grader/guesses.txt lacks: 1-01 stage1::get::the_last";
-    course.grade(&["zoo"]).ends(1).says(lacks);
-    course.write(GUESSES, "stage1::get::the_last_put_wins 1.put\n");
-    course.grade(&["zoo"]).ends(0).says("right for 1 of 1 bugs");
+    course.grade(&["zoo"]).ends(0).omits("guesses");
     for (line, says) in [
         ("the_last_put_wins 1.put", "there is no test `the_last_put_wins`"),
         ("stage1::get::the_last_put_wins", "a guess has 1 to 3 holes, and not 0"),

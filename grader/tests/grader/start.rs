@@ -43,6 +43,49 @@ fn a_started_course_has_one_commit_and_can_be_the_source_of_an_upgrade() {
     older.grade(&["upgrade", mine.root.to_str().unwrap()]).ends(0);
 }
 
+#[test]
+fn a_course_that_starts_at_a_checkpoint_tests_the_solved_stages_on_request() {
+    let clone = Course::toy("start-anywhere");
+    let (started, mine) = start(&clone, "", |command| {
+        command.args(["--checkpoint", "2"]);
+    });
+    started.ends(0).says("Solved: 1.").says("if you name it: cargo grade 1").omits("neither");
+    mine.grade(&[]).ends(1).omits("A map").says("total 0/1 0.0/4").says("first hole 2.scan");
+    mine.grade(&["1"]).ends(0).says("3/3").omits("is done");
+    crate::finishing::write_stage_2(&mine);
+    mine.grade(&[]).ends(0).says("Stage 2 is done: 4 points.").says("The course is done.");
+    mine.grade(&["pack"]).ends(0);
+
+    // The same command makes the starter for an upgrade.
+    let newer = Course::toy("start-anywhere-newer");
+    newer.replace("grader/course.toml", "0.0.1", "0.0.2");
+    let (_, next) = start(&newer, "", |command| {
+        command.args(["--checkpoint", "2"]);
+    });
+    mine.grade(&["upgrade", next.root.to_str().unwrap()]).ends(0);
+    mine.grade(&[]).ends(0).omits("A map").says("4.0/4").omits("is done");
+}
+
+#[test]
+fn a_reader_of_raft_or_transactions_gets_no_earlier_stage_to_grade() {
+    let trees = crate::track::trees();
+    for (name, (reference, _), checkpoint, graded) in [
+        ("raft", &trees.track, "2aa", "2AA 2AB 2AC 2B 2CA 2CB 3A 3B 3C 4A 4B 4C 2X 3X 4D"),
+        ("transactions", &trees.holes, "4a", "4A 4B 4C 4D"),
+    ] {
+        let clone = Course { root: reference.root.clone() };
+        let mine = Course { root: scratch().join(format!("start-{name}")) };
+        let _ = fs::remove_dir_all(&mine.root);
+        let started =
+            clone.grade(&["start", mine.root.to_str().unwrap(), "--checkpoint", checkpoint]);
+        started.ends(0).omits("neither");
+        let list = mine.grade(&["list"]).out;
+        let ids = list.lines().filter_map(|line| line.strip_prefix("stage ")?.split(' ').next());
+        assert_eq!(ids.collect::<Vec<_>>().join(" "), graded);
+        mine.grade(&["list", "1"]).ends(0).says("hole 1.read reference");
+    }
+}
+
 #[cfg(unix)]
 #[test]
 fn a_course_starts_without_git() {

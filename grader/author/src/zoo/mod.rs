@@ -13,7 +13,7 @@
 //!
 //! A bug may name the tests whose failure a student must read first. If another test fails first,
 //! or a storm, the stage is also graded as for a student. The finding then has the test that
-//! `cargo grade` explains. Its line `hole` should name a hole that the bug changes.
+//! `cargo grade` explains.
 //!
 //! Caught bugs are saved in `target/grade/zoo.json`, with a fingerprint of the bug and of the
 //! sources of the stage's tests. So an interrupted run continues where it stopped, and a change in
