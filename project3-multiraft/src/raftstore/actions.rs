@@ -1,7 +1,7 @@
 //! The actions from which the holes of 3B build a peer's life. The store's module has their table.
 //!
-//! An action does one thing, and decides nothing. The caller chooses which actions it needs, in
-//! which order, and what must be durable.
+//! An action does one thing, and decides nothing. The caller chooses which actions it needs, and
+//! what is synced. Most actions only queue their work, and the round does it in a safe order.
 
 #![allow(dead_code, reason = "a solution may use the store's fields instead")]
 

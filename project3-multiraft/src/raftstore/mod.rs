@@ -71,8 +71,9 @@
 //!
 //! # Actions
 //!
-//! A hole decides what happens to a peer, in which order, and what must be durable first. These
-//! methods carry it out. A write is not synced unless you ask for that.
+//! A hole decides what happens to a peer, and what is synced. These methods carry it out, and the
+//! round keeps the order of the writes. A write is not synced unless you ask for that, and
+//! `sync_requested_log` covers only the changes that were requested before it.
 //!
 //! | to | call on the store |
 //! |---|---|
