@@ -18,6 +18,7 @@ use sim::seam::Subject;
 use standalone::engine::Engine;
 
 use super::calls::Service;
+use super::cause::cause;
 use super::files;
 use super::jobs::{Jobs, Ran, engine_for_job};
 
@@ -108,7 +109,7 @@ impl<S: Service, D: Driven> Subject<Cluster> for Life<S, D> {
             },
         };
         if let Err(error) = done {
-            self.stopped = Some(error.to_string());
+            self.stopped = Some(cause(&error));
         }
         let mut effects = self.recorder.take();
         if let (Some(look), Some(running), None) = (input.look, &self.running, &self.stopped) {
@@ -120,7 +121,7 @@ impl<S: Service, D: Driven> Subject<Cluster> for Life<S, D> {
                 Err(_) if only_looks => {}
                 Err(error) => {
                     effects.extend(self.recorder.take());
-                    self.stopped = Some(error.to_string());
+                    self.stopped = Some(cause(&error.into()));
                 }
             }
         }

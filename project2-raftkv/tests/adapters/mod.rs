@@ -3,6 +3,7 @@
 mod admin;
 #[allow(dead_code, reason = "only the stores of later projects use all of `Service`")]
 mod calls;
+mod cause;
 mod files;
 pub mod handoff;
 mod jobs;

@@ -33,6 +33,7 @@ use standalone::engine::{
 use standalone::keys::raw_key;
 
 use super::admin::WithSplit;
+use super::cause::cause;
 use super::plain::{
     apply_state, entry, header, local_state, op, plain_op, plain_state, refused, shown_apply,
 };
@@ -76,7 +77,7 @@ impl Subject<Parts> for Bench {
                     self.open = Some(open);
                     Effect::Done(Ok(()))
                 }
-                Err(error) => Effect::Done(Err(error.to_string())),
+                Err(error) => Effect::Done(Err(cause(&error))),
             },
             (input, Some(open)) => open.handle(input),
             (_, None) => panic!("the judge must open the parts first"),
@@ -93,7 +94,11 @@ fn done(result: Result<()>) -> Effect {
 }
 
 fn plain<T>(result: Result<T>) -> Result<T, Stop> {
-    result.map_err(|error| error.to_string())
+    result.map_err(|error| cause(&error))
+}
+
+fn from_storage(error: raftcore::StorageError) -> Error {
+    Error::Raft(error.into())
 }
 
 fn entries(found: Vec<eraftpb::Entry>) -> Vec<Entry> {
@@ -164,10 +169,10 @@ impl Open {
             Input::Append { entries, hard, commit } => done(self.append(entries, hard, commit)),
             Input::Entries(low, high, max) => {
                 let found = self.storage().entries(low, high, max);
-                Effect::Entries(found.map(entries).map_err(|error| error.to_string()))
+                Effect::Entries(plain(found.map(entries).map_err(from_storage)))
             }
             Input::Term(index) => {
-                Effect::Term(self.storage().term_of(index).map_err(|error| error.to_string()))
+                Effect::Term(plain(self.storage().term_of(index).map_err(from_storage)))
             }
             Input::StartPeer { me, max_uncommitted } => done(self.start(me, max_uncommitted)),
             Input::Campaign => done(self.peer().node_mut().campaign().map_err(Error::from)),
@@ -175,7 +180,7 @@ impl Open {
                 let mut round = Round::default();
                 for _ in 0..times {
                     if let Err(error) = self.peer().tick(now, &mut round) {
-                        return Effect::Done(Err(error.to_string()));
+                        return Effect::Done(Err(cause(&error)));
                     }
                 }
                 self.show(round, false)
@@ -211,7 +216,7 @@ impl Open {
                 let mut round = std::mem::take(&mut self.round);
                 match self.peer().handle_ready(&mut round) {
                     Ok(more) => self.show(round, more),
-                    Err(error) => Effect::Done(Err(error.to_string())),
+                    Err(error) => Effect::Done(Err(cause(&error))),
                 }
             }
             Input::CommitRound => {
@@ -222,7 +227,7 @@ impl Open {
                 let mut round = Round::default();
                 match self.peer().on_persisted(number, &mut round) {
                     Ok(()) => self.show(round, false),
-                    Err(error) => Effect::Done(Err(error.to_string())),
+                    Err(error) => Effect::Done(Err(cause(&error))),
                 }
             }
             Input::Apply(entries) => Effect::Outcome(plain(self.apply(entries))),
@@ -284,10 +289,11 @@ impl Open {
         let region = local.region.unwrap_or_default();
         let found = peer_storage::open(&view, self.log.clone(), region.clone())?;
         let storage = found.storage;
-        let failed = |error: raftcore::StorageError| Error::Corrupt(error.to_string());
-        let hard = storage.initial_state().map_err(failed)?.hard_state;
-        let (first, last) =
-            (storage.first_index().map_err(failed)?, storage.last_index().map_err(failed)?);
+        let hard = storage.initial_state().map_err(from_storage)?.hard_state;
+        let (first, last) = (
+            storage.first_index().map_err(from_storage)?,
+            storage.last_index().map_err(from_storage)?,
+        );
         let state = State { term: hard.term, vote: hard.vote, commit: hard.commit, last };
         let opened = Opened { state, first, last, apply: shown_apply(&found.apply_state) };
         self.apply = Some(Apply::new(region, found.apply_state, WithSplit));

@@ -161,7 +161,7 @@ fn rubbish(error: &prost::DecodeError) -> MessageInfo {
 }
 
 /// Formats a message in the compact notation.
-fn describe(message: &Message) -> String {
+pub(super) fn describe(message: &Message) -> String {
     let entries: Vec<String> =
         message.entries.iter().map(|Entry { index, term, .. }| format!("{index}@{term}")).collect();
     let (index, base, term, commit) =

@@ -2,7 +2,9 @@
 //!
 //! You can skip this folder. The graded tests are in the folders of the stages.
 
+pub mod call_log;
 pub mod config;
 pub mod dialect;
 pub mod scripted;
+mod scripted_calls;
 pub mod unit;

@@ -19,6 +19,8 @@ use sim::harness::Run;
 use sim::link::Link;
 use sim::seam::Protocol;
 
+use crate::harness::call_log::CallLog;
+use crate::harness::scripted_calls;
 use crate::harness::unit::messages::append;
 use crate::harness::unit::protocol::{self as parts, Entry, Header, Refused, Stop};
 
@@ -80,6 +82,8 @@ pub enum Job {
     },
     /// `Install::run`, for a small snapshot that replaces [`MANY_KEYS`] keys.
     InstallOverManyKeys,
+    /// Like `Build`, but the peer is a tombstone whose data is not removed yet.
+    BuildAfterRemoval,
 }
 
 /// An input for the peer.
@@ -202,12 +206,14 @@ pub(crate) type Tester<'a> = Run<'a, Handoff>;
 pub(crate) struct Subjects<'w, 'a> {
     run: &'w mut Tester<'a>,
     link: Box<dyn Link<Handoff>>,
+    /// `None` until the first input, which chooses the subject.
+    calls: Option<CallLog>,
 }
 
 impl<'w, 'a> Subjects<'w, 'a> {
     pub fn new(run: &'w mut Tester<'a>) -> Outcome<Self> {
         let link = run.start()?;
-        Ok(Subjects { run, link })
+        Ok(Subjects { run, link, calls: None })
     }
 
     pub fn peer(&mut self, input: ToPeer) -> Outcome<Report> {
@@ -265,6 +271,10 @@ impl<'w, 'a> Subjects<'w, 'a> {
 
     fn try_ask(&mut self, input: Input) -> Outcome<Result<Report, Stop>> {
         self.run.count_input();
+        let first_log = || CallLog::new(scripted_calls::first_state(&input));
+        let calls = self.calls.get_or_insert_with(first_log);
+        scripted_calls::note(calls, &input);
+        self.run.describe_state(calls.facts());
         Ok(self.link.exchange(input)?.pop().unwrap_or_else(|| Err("no answer".into())))
     }
 

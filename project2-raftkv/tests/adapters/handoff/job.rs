@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use prost::Message as _;
 use proto::eraftpb::{Entry, HardState};
-use proto::raft_serverpb::{RaftApplyState, RaftLocalState, RaftTruncatedState};
+use proto::raft_serverpb::{PeerState, RaftApplyState, RaftLocalState, RaftTruncatedState};
 use raftkv::log_store::{LogBatch, LogOp, LogStore, RedbLog};
 use raftkv::peer_storage::{self, INIT_INDEX, first_apply_state};
 use raftkv::region::{FIRST_REGION as REGION, first_region};
@@ -18,6 +18,8 @@ use redb::StorageBackend;
 use sim::disk::RecordingDisk;
 use standalone::engine::{CF_DEFAULT, Durability, Engine, Options, WriteBatch};
 use standalone::keys::raw_key;
+
+use crate::adapters::cause::cause;
 
 /// The index of the last of the three writes.
 const APPLIED: u64 = INIT_INDEX + 3;
@@ -89,7 +91,7 @@ pub fn run(job: Job, failing_call: u64) -> Result<Report> {
     calls.made.store(0, Relaxed);
     calls.last_sync.store(0, Relaxed);
     calls.failing.store(failing_call, Relaxed);
-    report.job_error = work(&mut report).err().map(|error| error.to_string());
+    report.job_error = work(&mut report).err().map(|error| cause(&error));
     // After a sync, redb reads pages in order to free them. The commit does not depend on that.
     report.disk_calls = match calls.last_sync.load(Relaxed) {
         0 => calls.made.load(Relaxed),
@@ -152,6 +154,10 @@ fn prepare(job: Job, kv: &Engine, log: Arc<RedbLog>) -> Result<Work<'_>> {
             Box::new(move |_| commit(&log, LogOp::Compact { region: REGION, index: APPLIED - 1 }))
         }
         Job::Build => Box::new(|_| SnapSource::build(kv, REGION, 1).map(drop)),
+        Job::BuildAfterRemoval => {
+            peer_storage::put_region(&mut batch, &first_region(vec![1]), PeerState::Tombstone);
+            Box::new(|_| SnapSource::build(kv, REGION, 1).map(drop))
+        }
         Job::BuildWhileApplying => Box::new(|report| build_while_applying(kv, report)),
         Job::Install { at_once, damaged } => installation(kv, &mut batch, at_once, damaged)?,
         Job::InstallOverManyKeys => {

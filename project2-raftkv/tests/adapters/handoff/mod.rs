@@ -15,6 +15,8 @@ use sim::disk::RecordingDisk;
 use sim::seam::Subject;
 use standalone::engine::{Engine, Options};
 
+use super::cause::cause;
+
 /// The subjects. Each is created with its first input, so that a test needs only its own holes.
 #[derive(Default)]
 pub struct Subjects {
@@ -24,7 +26,7 @@ pub struct Subjects {
 
 impl Subject<Handoff> for Subjects {
     fn handle(&mut self, input: Input) -> Vec<Result<Report, String>> {
-        vec![self.pass_on(input).map_err(|error| error.to_string())]
+        vec![self.pass_on(input).map_err(|error| cause(&error))]
     }
 }
 

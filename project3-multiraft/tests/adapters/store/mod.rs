@@ -5,6 +5,8 @@
 #[allow(dead_code, reason = "project 4 has a service of its own")]
 #[path = "../../../../project2-raftkv/tests/adapters/calls.rs"]
 pub mod calls;
+#[path = "../../../../project2-raftkv/tests/adapters/cause.rs"]
+mod cause;
 #[path = "../../../../project2-raftkv/tests/adapters/files.rs"]
 mod files;
 #[path = "../../../../project2-raftkv/tests/adapters/jobs.rs"]

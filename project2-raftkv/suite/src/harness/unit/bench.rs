@@ -9,10 +9,12 @@ use sim::harness::Run;
 use sim::link::Link;
 use sim::rng::Rng;
 
+use super::describe;
 use super::protocol::{
     ClientAnswer, Dump, Effect, Entry, File, Input, Op, Opened, Outcome as Applied, Parts, Refused,
     Round, State, Stop,
 };
+use crate::harness::call_log::CallLog;
 
 /// One run of a test.
 pub type Tester<'a> = Run<'a, Parts>;
@@ -31,6 +33,8 @@ pub struct Bench<'w, 'a> {
     pub disks: [DiskImage; 2],
     /// The operations of the last input on the files.
     pub last_ops: Vec<(File, DiskOp)>,
+    calls: CallLog,
+    has_peer: bool,
 }
 
 /// Checks a condition. If it does not hold, the failure has two facts: the situation and the
@@ -87,8 +91,14 @@ impl<'w, 'a> Bench<'w, 'a> {
     /// below.
     pub fn new(run: &'w mut Tester<'a>) -> Outcome<Self> {
         let link = run.start()?;
-        let mut bench =
-            Bench { run, link, disks: <[DiskImage; 2]>::default(), last_ops: Vec::new() };
+        let mut bench = Bench {
+            run,
+            link,
+            disks: <[DiskImage; 2]>::default(),
+            last_ops: Vec::new(),
+            calls: CallLog::new("both files are empty"),
+            has_peer: false,
+        };
         bench.done(Input::Open { kv: Vec::new(), log: Vec::new() })?;
         Ok(bench)
     }
@@ -104,6 +114,9 @@ impl<'w, 'a> Bench<'w, 'a> {
     pub fn ask(&mut self, input: Input) -> Outcome<Effect> {
         self.run.count_input();
         self.last_ops.clear();
+        self.has_peer |= matches!(input, Input::StartPeer { .. });
+        describe::input(&mut self.calls, &input, self.has_peer);
+        self.run.describe_state(self.calls.facts());
         let mut answer = None;
         for effect in self.link.exchange(input)? {
             match effect {
@@ -111,7 +124,10 @@ impl<'w, 'a> Bench<'w, 'a> {
                     self.last_ops.push((file, op.clone()));
                     self.disks[place(file)].apply(op);
                 }
-                other => answer = Some(other),
+                other => {
+                    describe::answer(&mut self.calls, &other);
+                    answer = Some(other);
+                }
             }
         }
         answer.map_or_else(|| nonsense(&Effect::Done(Err("no answer".into()))), Ok)
@@ -258,6 +274,7 @@ impl<'w, 'a> Bench<'w, 'a> {
     /// Starts the parts again on these files.
     pub fn restart_on(&mut self, disks: [Vec<u8>; 2]) -> Outcome {
         self.link = self.run.start()?;
+        self.has_peer = false;
         self.disks = disks.clone().map(DiskImage::of);
         let [kv, log] = disks;
         self.done(Input::Open { kv, log })
@@ -266,6 +283,7 @@ impl<'w, 'a> Bench<'w, 'a> {
     /// Cuts the power, and starts the parts again with the synced data.
     pub fn power_cut(&mut self) -> Outcome {
         let synced = self.disks.each_ref().map(|disk| disk.synced().to_vec());
+        self.calls.follow_up("a power cut");
         self.restart_on(synced)
     }
 
@@ -273,6 +291,7 @@ impl<'w, 'a> Bench<'w, 'a> {
     /// opening the storage.
     pub fn restart_with_a_new_log(&mut self) -> Outcome<Result<(), Stop>> {
         let kv = self.disks[0].synced().to_vec();
+        self.calls.follow_up("a restart with an empty raft.redb");
         self.restart_on([kv, Vec::new()])?;
         self.may_stop(Input::OpenStorage)
     }
@@ -290,7 +309,7 @@ impl<'w, 'a> Bench<'w, 'a> {
         most: usize,
         mut check: impl FnMut(&mut Self, bool) -> Outcome,
     ) -> Outcome {
-        let ops = self.last_ops.clone();
+        let (ops, calls) = (self.last_ops.clone(), self.calls.clone());
         // The power can fail before each operation, and after the last one.
         let places = ops.len() + 1;
         let most = most.min(places);
@@ -304,6 +323,9 @@ impl<'w, 'a> Bench<'w, 'a> {
             }
             let rng = &mut self.run.rng;
             let left = disks.map(|mut disk| disk.crash(rng));
+            self.calls = calls.clone();
+            let moment = format!("a power cut after {cut} of its {} disk operations", ops.len());
+            self.calls.follow_up(moment);
             self.restart_on(left)?;
             check(self, cut == ops.len())?;
         }

@@ -4,8 +4,10 @@
 //! - [`bench`](mod@bench): the parts of a store on two simulated files.
 //! - [`messages`]: messages and entries.
 //! - [`leader`]: a peer that leads.
+//! - `describe`: the calls and states that a failure shows.
 
 pub mod bench;
+pub(super) mod describe;
 pub mod leader;
 pub mod messages;
 pub mod protocol;

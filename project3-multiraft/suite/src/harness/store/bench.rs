@@ -2,7 +2,7 @@
 //!
 //! So a test chooses each message, the moment at which each write finishes, and the events that
 //! share a round. A power cut keeps exactly the synced bytes. There are no monitors: a failure is
-//! always the test's own sentence.
+//! always the test's own sentence, followed by the last calls and the store's peers before them.
 
 use std::collections::BTreeMap;
 
@@ -12,6 +12,7 @@ use proto::metapb::Region;
 use proto::pdpb::RegionHeartbeatRequest;
 use proto::raft_cmdpb::{RaftCmdRequest, RaftCmdResponse};
 use proto::raft_serverpb::RaftMessage;
+use raftkv_suite::harness::call_log::CallLog;
 use serde_bytes::ByteBuf;
 use sim::cluster::protocol::{
     Channel, Cluster, Effect, Event, Input, Lane, Look, Micros, NodeId, Open, RegionView, Role,
@@ -24,6 +25,7 @@ use sim::harness::Run;
 use sim::link::Link;
 
 use super::config::StoreConfig;
+use super::describe;
 use super::messages::ToScheduler;
 use super::pd::boundary;
 use super::script::{self, LEADER, ME, PARENT};
@@ -58,6 +60,7 @@ pub struct Bench<'w, 'a> {
     views: Vec<RegionView>,
     requests: u64,
     replies: BTreeMap<u64, Result<ByteBuf, Status>>,
+    calls: CallLog,
     pub followers: Followers,
     /// The lane whose jobs do not finish.
     pub stalled: Option<Lane>,
@@ -143,12 +146,14 @@ impl<'w, 'a> Bench<'w, 'a> {
             views: Vec::new(),
             requests: 0,
             replies: BTreeMap::new(),
+            calls: CallLog::new("the store's disk is empty"),
             followers: Followers::Agree,
             stalled: None,
             sent: Vec::new(),
             snapshot_parts: Vec::new(),
             reports: Vec::new(),
         };
+        bench.calls.call(format!("store {store} starts"));
         bench.open()?;
         Ok(bench)
     }
@@ -174,11 +179,24 @@ impl<'w, 'a> Bench<'w, 'a> {
         self.responses.clear();
         self.stalled = None;
         self.link = self.run.start()?;
+        self.calls.follow_up("a power cut and a restart");
         self.open()
     }
 
     /// Gives the store an event. The jobs that it requests do not run yet.
     pub fn input(&mut self, event: Event) -> Outcome {
+        self.note(&event);
+        self.run_round(event)
+    }
+
+    /// Notes the event in the call log, if it is a message or a request.
+    fn note(&mut self, event: &Event) {
+        if let Some(call) = describe::call(event) {
+            self.calls.call(call);
+        }
+    }
+
+    fn run_round(&mut self, event: Event) -> Outcome {
         let look = Look { all: true, logs: Vec::new(), digest: matches!(event, Event::Look) };
         self.exchange(event, Some(look))
     }
@@ -186,6 +204,8 @@ impl<'w, 'a> Bench<'w, 'a> {
     /// Without a `look`, the store waits for more events before it runs a round.
     fn exchange(&mut self, event: Event, look: Option<Look>) -> Outcome {
         self.run.count_input();
+        self.run.describe_state(self.calls.facts());
+        let is_start = matches!(event, Event::Open(_));
         for effect in self.link.exchange(Input { now: self.now, event, look })? {
             match effect {
                 Effect::Disk { file, op } => self.files.entry(file).or_default().apply(op),
@@ -201,9 +221,15 @@ impl<'w, 'a> Bench<'w, 'a> {
                 Effect::Send { bytes, .. } => self.reports.extend(ToScheduler::decode(&bytes)),
                 Effect::Reply { id, result } => drop(self.replies.insert(id, result)),
                 Effect::Job { id, lane } => self.jobs.push((id, lane)),
-                Effect::Inspected(shown) => self.views = shown.regions,
+                Effect::Inspected(shown) => {
+                    self.views = shown.regions;
+                    self.calls.saw(describe::peers(&self.views));
+                }
                 Effect::Stopped { why } => {
-                    return broke("the store has stopped with an error", "its disk works", why);
+                    let what =
+                        if is_start { "the store does not start" } else { "the store has stopped" };
+                    let fact = "its disk works, and has all that the store has synced";
+                    return broke(what, fact, format!("it returned the error: {why}"));
                 }
             }
         }
@@ -214,7 +240,12 @@ impl<'w, 'a> Bench<'w, 'a> {
     pub fn finish_job(&mut self) -> Outcome<bool> {
         let next = self.jobs.iter().position(|(_, lane)| Some(*lane) != self.stalled);
         let Some(next) = next else { return Ok(false) };
-        let (id, _) = self.jobs.remove(next);
+        let (id, lane) = self.jobs.remove(next);
+        self.calls.follow_up(match lane {
+            Lane::LogWrite => "the log is written",
+            Lane::Apply => "the data is committed",
+            Lane::Region => "a job of the region worker",
+        });
         self.input(Event::RunJob { id }).map(|()| true)
     }
 
@@ -249,7 +280,8 @@ impl<'w, 'a> Bench<'w, 'a> {
                     return Ok(());
                 }
                 let response = self.responses.remove(0);
-                self.input(arrival(&response))?;
+                self.calls.follow_up("a response of another member");
+                self.run_round(arrival(&response))?;
             }
         }
         let seen = format!("it still has work after {MAX_STEPS} jobs and messages");
@@ -260,6 +292,7 @@ impl<'w, 'a> Bench<'w, 'a> {
     pub fn together(&mut self, mut events: Vec<Event>) -> Outcome {
         let Some(last) = events.pop() else { return Ok(()) };
         for event in events {
+            self.note(&event);
             self.exchange(event, None)?;
         }
         self.input(last)?;
@@ -278,6 +311,7 @@ impl<'w, 'a> Bench<'w, 'a> {
         self.sent.clear();
         for _ in 0..ticks {
             self.now += TICK;
+            self.calls.follow_up("a tick");
             self.input(Event::Tick)?;
             self.settle()?;
         }
@@ -293,7 +327,7 @@ impl<'w, 'a> Bench<'w, 'a> {
             }
         }
         broke(
-            "a peer does not become leader: do the votes reach it?",
+            "a peer does not become leader",
             "three election timeouts have passed, and every vote request was granted",
             notation::view(self.views.iter().find(|view| view.role != Role::Leader)),
         )
