@@ -1,10 +1,10 @@
 //! Tests with leaders that are cut off, deposed, or connected in one direction only.
 
 use sim::cluster::dialect::Answer;
-use sim::cluster::faults::{Chaos, Cut, Fault, Who};
-use sim::cluster::plan::Mix;
+use sim::cluster::faults::{Chaos, Cut, Fault, TimedFault, Who};
+use sim::cluster::plan::{Mix, Plan, PlannedOp};
 use sim::cluster::protocol::Cluster;
-use sim::cluster::setup::SECOND;
+use sim::cluster::setup::{MS, SECOND};
 use sim::failure::{Failure, Outcome};
 use sim::harness::Run;
 use sim::history::{Op, OpResult};
@@ -232,4 +232,37 @@ fn partitions_and_crashes_together(run: &mut Run<'_, Cluster>) -> Outcome {
             world.finish()
         })
         .run(run)
+}
+
+// graded: 2B after 2B.round, seeds 3, since 0.1.17, chapter-2b.md#the-fate-of-a-proposal
+/// No write that has happened is refused when the next leader commits the entries of the old one.
+///
+/// Again and again, a leader first loses the acknowledgements of its entries, and then its term. It
+/// comes back while their clients still wait. Meanwhile, other clients read at the new leader.
+///
+/// Hint: a deposed leader answers each write with the result of its entry, like any other peer.
+fn leaders_change_while_writes_wait(run: &mut Run<'_, Cluster>) -> Outcome {
+    const CHANGES: u64 = 3;
+    const PERIOD: u64 = 2 * SECOND;
+    const OPERATIONS: u64 = 24;
+    let mut plan = Plan { length: (CHANGES + 1) * PERIOD, ..Plan::default() };
+    let mix = Mix { keys: 3, deletes: 0, cas: 0, ..Mix::KV };
+    for change in 1..=CHANGES {
+        // Random faults rarely hit the few milliseconds between an append and its acknowledgement.
+        // A leader that receives nothing stretches that time. Both faults end before the deadline
+        // of a write, after which its result would only be unknown.
+        let (deaf, cut_off) = (change * PERIOD, change * PERIOD + 400 * MS);
+        plan.faults.extend([
+            TimedFault { at: deaf, lasts: 500 * MS, fault: Fault::Half(Who::Leader, false) },
+            TimedFault { at: cut_off, lasts: 900 * MS, fault: Fault::Isolate(Who::Leader) },
+        ]);
+        // Each operation has a new client. Those that know the old leader would all wait there, and
+        // a write that is sent again would hide its false refusal before anyone has read it.
+        for number in 0..OPERATIONS {
+            let client = change * OPERATIONS + number;
+            let think = deaf + number * 1_300 * MS / OPERATIONS;
+            plan.ops.push(PlannedOp { client, think, op: mix.draw(&mut run.rng, client, 0) });
+        }
+    }
+    Scenario::new(StoreConfig::new(3).setup(), dialect).run_plan(run, &plan)
 }

@@ -87,7 +87,7 @@ fn a_peer_continues_with_the_region_of_its_snapshot(run: &mut Run<'_, Cluster>) 
         let fact = format!("peer 12 had {had}, and got a snapshot in which r7 starts at k");
         bench.expect_range(PARENT, [b"k", b""], "a snapshot was not installed", &fact)?;
         bench.apply(&[change(3, AddLearnerNode, learner(14, 4))])?;
-        let what = "the entry after a snapshot is not applied to the snapshot's region";
+        let what = "a region is wrong after a snapshot and the next entry";
         let fact = format!("{fact}; the next entry added learner 14");
         bench.expect_range(PARENT, [b"k", b""], what, &fact)?;
         let members = parent_of(&[LEADER, learner(12, 2), learner(14, 4)]);

@@ -46,7 +46,7 @@ fn an_applied_change_survives_a_restart(run: &mut Run<'_, Cluster>) -> Outcome {
     bench.power_cut()?;
     bench.expect_members(
         &parent_of(&[ME, learner(14, 4)]),
-        "the changed region was not written to the data",
+        "a region has the wrong members after a restart",
         "learner 14 was added, and then the store restarted",
     )
 }
@@ -65,8 +65,8 @@ fn a_change_removes_another_member(run: &mut Run<'_, Cluster>) -> Outcome {
     bench.expect_members(&left, "a removal does not leave the other members", fact)?;
     bench.power_cut()?;
     let what = match bench.view(PARENT) {
-        None => "the removal of another peer has left a tombstone for this one",
-        Some(_) => "a removal was not written to the data",
+        None => "a peer that is still a member is gone after a restart",
+        Some(_) => "a region has the wrong members after a restart",
     };
     bench.expect_members(&left, what, &format!("{fact}, and then the store restarted"))
 }
@@ -170,7 +170,7 @@ fn a_change_among_writes_gets_its_own_answer(run: &mut Run<'_, Cluster>) -> Outc
     let said = bench.outcome(id);
     ensure(
         matches!(&said, CommandOutcome::Done(response) if response.admin_response.is_some()),
-        "the client of a change does not wait for the index and term of its own entry",
+        "the client of a change did not get the result of that change",
         "a write and a change arrived in one round; the change's answer must contain the region",
         format!("the answer was {said}"),
     )
@@ -191,7 +191,7 @@ fn a_change_that_consensus_refuses_is_answered(run: &mut Run<'_, Cluster>) -> Ou
     let said = bench.command(&change(3, AddLearnerNode, learner(15, 5)))?;
     ensure(
         matches!(said, CommandOutcome::Refused(_) | CommandOutcome::Region(_)),
-        "the refusal of `propose_conf_change` does not reach the client",
+        "the client of a refused change got no refusal",
         "a second change arrived while the first was not applied, so the node refused it",
         format!("the answer was {said}"),
     )
@@ -235,7 +235,7 @@ fn the_map_has_the_current_members(run: &mut Run<'_, Cluster>) -> Outcome {
     let said = bench.command(&put_command(stale, b"a", b"1"))?;
     ensure(
         said.regions().iter().any(|region| region.id == PARENT && region.peers.len() == 2),
-        "the store's map has a region's old members",
+        "an EpochNotMatch lacks a neighbour's current members",
         "learner 14 was added to r7; an EpochNotMatch of its neighbour r8 must show that",
         format!("the answer was {said}"),
     )
@@ -253,7 +253,7 @@ fn a_follower_refuses_a_change(run: &mut Run<'_, Cluster>) -> Outcome {
     let said = bench.command(&change(3, AddLearnerNode, learner(14, 4)))?;
     ensure(
         matches!(&said, CommandOutcome::Region(error) if error.not_leader.is_some()),
-        "the header of an admin command is not checked before it is proposed",
+        "a follower does not answer a change with NotLeader",
         "a follower was asked to add a learner; the answer must be NotLeader",
         format!("the answer was {said}"),
     )
@@ -268,7 +268,7 @@ fn each_change_starts_from_the_one_before(run: &mut Run<'_, Cluster>) -> Outcome
     bench.apply(&[change(3, AddNode, voter(14, 4)), change(4, RemoveNode, OTHER)])?;
     bench.expect_members(
         &parent_of(&[LEADER, ME, voter(14, 4)]),
-        "a change of members does not see the result of the change before it",
+        "a region has the wrong members after two changes",
         "a follower applied two entries in one round: add 14, remove 13",
     )
 }
@@ -297,9 +297,22 @@ fn a_repeated_change_in_the_log_has_no_effect(run: &mut Run<'_, Cluster>) -> Out
     bench.apply(&[change(4, RemoveNode, voter(14, 4)), add])?;
     bench.expect_members(
         &parent(),
-        "the conf_ver of a change is not checked when the change is applied",
+        "a region has the wrong members after a repeated change",
         "the log has: add 14 for conf_ver 3, remove 14 for conf_ver 4, add 14 for conf_ver 3",
     )
+}
+
+// graded: 3B after 3B.admit, chapter-3b.md#the-epoch-changes-on-the-way, since 0.1.17
+/// A change of members has no effect if it was made for a newer `conf_ver` than the region has.
+///
+/// It was planned for members that this region does not have.
+///
+/// Hint: `check_conf_ver` accepts only the same `conf_ver`.
+fn a_change_for_a_newer_conf_ver_in_the_log_has_no_effect(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent())?;
+    bench.apply(&[change(4, AddNode, voter(14, 4))])?;
+    let fact = "the region has conf_ver 3, and the log has: add 14 for conf_ver 4";
+    bench.expect_members(&parent(), "a change for another conf_ver has taken effect", fact)
 }
 
 // graded: 3B after 3B.admit, chapter-3b.md#members, since 0.1.12

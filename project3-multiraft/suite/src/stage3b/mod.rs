@@ -21,6 +21,7 @@ mod room;
 mod serve;
 mod sleep_requests;
 mod split;
+mod three_parts;
 mod traps;
 
 #[allow(deprecated)]
@@ -37,6 +38,7 @@ pub fn tests() -> Vec<Test<Cluster>> {
         serve::tests(),
         changes::tests(),
         parts::tests(),
+        three_parts::tests(),
         traps::tests(),
         room::tests(),
         ranges::tests(),

@@ -24,7 +24,7 @@ use crate::harness::store::test_cluster::{epoch, put_command, split_command};
 holes::graded_tests!(Cluster);
 
 /// Returns a split of the parent at g and p, into the regions 8 and 9 and the rest.
-fn split_in_three(right_derive: bool) -> RaftCmdRequest {
+pub(super) fn split_in_three(right_derive: bool) -> RaftCmdRequest {
     let cuts = [(boundary(b"g"), 8, vec![21, 22, 23]), (boundary(b"p"), 9, vec![31, 32, 33])];
     let mut command = split_command(header(&parent()), &cuts);
     command.admin_request.get_or_insert_default().splits.get_or_insert_default().right_derive =
@@ -44,7 +44,7 @@ fn a_split_leaves_two_regions(run: &mut Run<'_, Cluster>) -> Outcome {
     bench.expect_range(CHILD, [b"", b"k"], what, fact)?;
     bench.expect_range(PARENT, [b"k", b""], what, fact)?;
     bench.power_cut()?;
-    let what = "a part of a split was not written to the data";
+    let what = "after a restart, a part of a split is missing or has the wrong range";
     let fact = "r7 was split at k, and then the store restarted";
     bench.expect_range(CHILD, [b"", b"k"], what, fact)?;
     bench.expect_range(PARENT, [b"k", b""], what, fact)
@@ -120,11 +120,15 @@ fn a_split_changes_only_the_version(run: &mut Run<'_, Cluster>) -> Outcome {
 fn without_right_derive_the_first_part_keeps_the_id(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = Bench::new(run, parent())?;
     bench.apply(&[split_in_three(false)])?;
-    let what = "a split assumes that its last part keeps the old id";
-    let fact = "r7 was split at g and p without right_derive";
-    bench.expect_range(PARENT, [b"", b"g"], what, fact)?;
-    bench.expect_range(8, [b"g", b"p"], what, fact)?;
-    bench.expect_range(9, [b"p", b""], what, fact)
+    expect_three_parts(&bench, [PARENT, 8, 9], "r7 was split at g and p without right_derive")
+}
+
+/// Checks the ids of the parts of [`split_in_three`], from left to right.
+pub(super) fn expect_three_parts(bench: &Bench<'_, '_>, ids: [u64; 3], fact: &str) -> Outcome {
+    let what = "a part of a split is missing or has the wrong range";
+    bench.expect_range(ids[0], [b"", b"g"], what, fact)?;
+    bench.expect_range(ids[1], [b"g", b"p"], what, fact)?;
+    bench.expect_range(ids[2], [b"p", b""], what, fact)
 }
 
 // graded: 3B after 3B.split_ready, chapter-3b.md#split, since 0.1.4
@@ -135,7 +139,7 @@ fn each_split_starts_from_the_one_before(run: &mut Run<'_, Cluster>) -> Outcome 
     let mut bench = Bench::new(run, parent())?;
     let rest = header(&Region { region_epoch: Some(epoch(3, 10)), ..parent() });
     bench.apply(&[split(), split_command(rest, &[(boundary(b"p"), 9, vec![31, 32, 33])])])?;
-    let what = "a split does not see the result of the split before it";
+    let what = "a part of the second split is missing or wrong";
     bench.expect_range(9, [b"k", b"p"], what, "r7 was split at k and then at p, in one round")
 }
 
@@ -155,7 +159,7 @@ fn all_parts_of_a_split_are_in_the_map(run: &mut Run<'_, Cluster>) -> Outcome {
         bench.expect_peer(
             9,
             None,
-            "a part of a split is missing from the store's map",
+            "a peer is created inside the range of a part of a split",
             &format!(
                 "r7 was split; a heartbeat of r9 named a range inside r{owner}, so it has no room"
             ),
@@ -217,7 +221,7 @@ fn a_split_keeps_a_vote_from_before_a_restart(run: &mut Run<'_, Cluster>) -> Out
     bench.apply(&[split()])?;
     expect_vote(
         &bench,
-        "a split forgets a vote that is only in the log's file",
+        "the new peer of a split lacks a vote from before a restart",
         "an uninitialized peer of r8 voted for 21; the store restarted, and applied the split",
     )
 }
@@ -240,7 +244,7 @@ fn split_during_a_vote<'w, 'a>(run: &'w mut Run<'a, Cluster>) -> Outcome<Bench<'
 fn a_split_keeps_a_vote_that_is_being_written(run: &mut Run<'_, Cluster>) -> Outcome {
     expect_vote(
         &split_during_a_vote(run)?,
-        "a split forgets a vote that is only in the uninitialized peer's storage",
+        "the new peer of a split lacks a vote that was being written",
         "an uninitialized peer of r8 voted for 21; the split reached the disk first",
     )
 }
@@ -464,7 +468,7 @@ fn the_middle_is_found_in_any_span(run: &mut Run<'_, Cluster>) -> Outcome {
     let end = bench.view(CHILD).and_then(|view| view.range.clone()).unwrap_or_default().1;
     ensure(
         [boundary(b"c"), boundary(b"d")].contains(&end.into_vec()),
-        "the search for a split key misses transactional keys or a column family",
+        "a region with its data in `write` is not split in the middle",
         "the limit is 1000 bytes; `write` has 1300 in the keys a to e, with the middle at c",
         bench.shown(PARENT),
     )
@@ -479,8 +483,7 @@ fn a_region_is_split_after_a_large_first_key(run: &mut Run<'_, Cluster>) -> Outc
     let region = Region { start_key: boundary(b"c").into(), ..parent_of(&[ME]) };
     let mut bench = with_small_limit(run, region)?;
     grow(&mut bench, "default", &[(b'c', 12), (b'd', 1)], CHILD)?;
-    let what =
-        "the search for a split key does not find the first boundary after the region's start";
+    let what = "a region with a large first key is not split after that key";
     bench.expect_range(
         PARENT,
         [b"d", b""],
@@ -499,5 +502,5 @@ fn a_region_can_be_split_again_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     grow(&mut bench, "default", &[(b'a', 4), (b'b', 4), (b'c', 4)], CHILD)?;
     bench.expect_peer(CHILD, Some(108), "a large region is not split", fact)?;
     grow(&mut bench, "default", &[(b'd', 4), (b'e', 4), (b'f', 4)], 9)?;
-    bench.expect_peer(9, Some(109), "a region still counts as splitting after its split", fact)
+    bench.expect_peer(9, Some(109), "a region that has grown again is not split again", fact)
 }

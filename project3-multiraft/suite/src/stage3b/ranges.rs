@@ -30,7 +30,7 @@ fn an_uninitialized_peer_is_not_in_the_map(run: &mut Run<'_, Cluster>) -> Outcom
     bench.expect_peer(CHILD, Some(22), "a leader's first message creates no peer", fact)?;
     bench.deliver(&heartbeat(&right_half(parent()), LEADER, ME))?;
     let fact = format!("{fact}; then one of r7, which starts at k");
-    bench.expect_peer(PARENT, Some(ME.id), "a peer without data blocks all ranges", &fact)
+    bench.expect_peer(PARENT, Some(ME.id), "no peer is created next to a peer without data", &fact)
 }
 
 // graded: 3B after 3B.birth, chapter-3b.md#room, since 0.1.11
@@ -57,10 +57,25 @@ fn a_new_peer_claims_only_its_own_range(run: &mut Run<'_, Cluster>) -> Outcome {
 /// Hint: `installed` knows the region before and after. See `sweep_around`.
 fn a_range_that_a_snapshot_takes_away_is_cleared(run: &mut Run<'_, Cluster>) -> Outcome {
     let snapshot = SentSnapshot::of(run, &right_half(parent_with_learner()), b"x")?;
+    expect_cleared(run, snapshot, "r7 had all keys, and got a snapshot in which it starts at k")
+}
+
+// graded: 3B after 3B.gate, chapter-3b.md#snapshots, since 0.1.17
+/// If a snapshot takes away the end of a region's range, the data there is removed, too.
+///
+/// Hint: `sweep_around` looks at both sides.
+fn the_end_of_a_range_that_a_snapshot_takes_away_is_cleared(run: &mut Run<'_, Cluster>) -> Outcome {
+    let Region { end_key, region_epoch, .. } = child();
+    let left_half = Region { end_key, region_epoch, ..parent_with_learner() };
+    let snapshot = SentSnapshot::of(run, &left_half, b"a")?;
+    expect_cleared(run, snapshot, "r7 had all keys, and got a snapshot in which it ends at k")
+}
+
+/// Checks that a job follows the installation of this snapshot on a peer with all keys.
+fn expect_cleared(run: &mut Run<'_, Cluster>, snapshot: SentSnapshot, fact: &str) -> Outcome {
     let mut bench = Bench::new(run, parent_with_learner())?;
     bench.stalled = Some(Lane::Region);
     bench.receive(snapshot)?;
-    let fact = "r7 had all keys, and got a snapshot in which it starts at k";
     ensure(bench.finish_stalled_job()?, "a snapshot was not installed", fact, bench.shown(PARENT))?;
     let what = "the data of a range that a region has lost stays on the store";
     ensure(bench.finish_stalled_job()?, what, fact, "no job follows the installation")

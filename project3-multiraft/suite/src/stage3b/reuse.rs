@@ -3,6 +3,7 @@
 
 use proto::eraftpb::ConfChangeType::{AddNode, RemoveNode};
 use proto::metapb::Region;
+use proto::raft_cmdpb::RaftCmdRequest;
 use sim::cluster::protocol::{Cluster, Event, Lane};
 use sim::failure::Outcome;
 use sim::harness::Run;
@@ -41,9 +42,24 @@ fn no_peer_is_created_until_the_old_one_is_removed(run: &mut Run<'_, Cluster>) -
     bench.expect_peer(
         PARENT,
         Some(15),
-        "the removal of a peer's data never finishes, so the region gets no new peer",
+        "a region gets no new peer after its old one was destroyed",
         "peer 12 was destroyed, all jobs have run, and a heartbeat for peer 15 arrived",
     )
+}
+
+// graded: 3B after 3B.destroy, chapter-3b.md#new-peers, since 0.1.17
+/// No message creates a peer that came before one that was destroyed here.
+///
+/// A tombstone names only the last peer of its region. Earlier peers have smaller ids, and their
+/// votes are forgotten, too.
+///
+/// Hint: `died_here`.
+fn an_earlier_peer_than_the_destroyed_one_is_not_created(run: &mut Run<'_, Cluster>) -> Outcome {
+    let mut bench = Bench::new(run, parent())?;
+    bench.apply(&[change(3, RemoveNode, ME)])?;
+    bench.deliver(&vote_request(&at_conf_ver(parent(), 1), LEADER, voter(10, 2)))?;
+    let fact = "peer 12 was destroyed; then a late vote request for peer 10 arrived";
+    bench.expect_peer(PARENT, None, "a removed peer exists again", fact)
 }
 
 // graded: 3B after 3B.destroy, chapter-3b.md#removal, since 0.1.4
@@ -57,7 +73,7 @@ fn a_destroyed_peer_frees_its_range(run: &mut Run<'_, Cluster>) -> Outcome {
     bench.expect_peer(
         CHILD,
         Some(22),
-        "a removed peer's region is still in the store's map",
+        "no peer is created in the range of a destroyed peer",
         "the peer of r7 applied its removal; then a heartbeat of r8 arrived, inside r7's old range",
     )
 }
@@ -77,17 +93,25 @@ fn a_removal_is_complete_after_any_power_cut(run: &mut Run<'_, Cluster>) -> Outc
         bench.power_cut()?;
         let fact =
             format!("peer 12 voted and was told of its removal; the power failed after {step}");
-        bench.expect_peer(PARENT, None, "a destroyed peer has no synced tombstone", &fact)?;
+        bench.expect_peer(PARENT, None, "a destroyed peer exists again after a restart", &fact)?;
         bench.deliver(&heartbeat(&at_conf_ver(parent(), 5), LEADER, voter(15, 2)))?;
         let vote = bench.view(PARENT).map_or(0, |view| view.vote);
-        let what = if jobs == 1 {
-            "a restart does not finish destroying a peer"
-        } else {
-            "the log of a destroyed peer is not cleared with a sync"
-        };
+        let what = "a new peer has the vote of a destroyed one";
         ensure(vote == 0, what, fact, format!("the next peer starts with a vote for {vote}"))?;
     }
     Ok(())
+}
+
+// graded: 3B after 3B.restart, chapter-3b.md#members, since 0.1.17
+/// The commit that applies a peer's own removal also has its tombstone.
+///
+/// The power may fail before `destroy` runs. The restart must not find a living peer of a region
+/// that has no member on this store.
+///
+/// Hint: which `PeerState` does `conf_change` write when `self.own` no longer finds the peer?
+fn a_removal_and_its_tombstone_are_one_commit(run: &mut Run<'_, Cluster>) -> Outcome {
+    let fact = "peer 12 applied `remove 12`, and the power failed right after that commit";
+    expect_gone_after_one_commit(run, &[change(3, RemoveNode, ME)], fact)
 }
 
 // graded: 3B after 3B.restart, chapter-3b.md#members, since 0.1.4
@@ -97,15 +121,30 @@ fn a_removal_is_complete_after_any_power_cut(run: &mut Run<'_, Cluster>) -> Outc
 ///
 /// Hint: `self.own` fails if an earlier entry has removed the peer.
 fn a_removed_peer_applies_no_later_change(run: &mut Run<'_, Cluster>) -> Outcome {
+    let changes = [change(3, RemoveNode, ME), change(4, AddNode, voter(15, 2))];
+    let fact = "peer 12 got `remove 12` and `add 15 on s2` in one round; then the power failed";
+    expect_gone_after_one_commit(run, &changes, fact)
+}
+
+/// Checks that the store has no peer after these changes and a power cut.
+fn expect_gone_after_one_commit(
+    run: &mut Run<'_, Cluster>,
+    changes: &[RaftCmdRequest],
+    fact: &str,
+) -> Outcome {
     let mut bench = Bench::new(run, parent())?;
     bench.stalled = Some(Lane::Apply);
-    bench.apply(&[change(3, RemoveNode, ME), change(4, AddNode, voter(15, 2))])?;
+    bench.apply(changes)?;
     // Only the commit of these entries reaches the disk.
     bench.stalled = None;
     bench.finish_job()?;
     bench.power_cut()?;
-    let fact = "peer 12 got `remove 12` and `add 15 on s2` in one round; then the power failed";
-    bench.expect_peer(PARENT, None, "a peer executes entries after its own removal", fact)
+    bench.expect_peer(
+        PARENT,
+        None,
+        "a store has a peer again after its removal and a restart",
+        fact,
+    )
 }
 
 // graded: 3B after 3B.restart, chapter-3b.md#restart, since 0.1.4
@@ -126,7 +165,7 @@ fn a_restart_keeps_new_data_in_the_range_of_a_tombstone(run: &mut Run<'_, Cluste
     bench.power_cut()?;
     ensure(
         digest(&mut bench)? == before,
-        "a restart repeats a finished destruction, and deletes another region's data",
+        "a restart has changed the data of a region in a destroyed peer's range",
         fact,
         "after a restart, r8 no longer has the data of its snapshot",
     )

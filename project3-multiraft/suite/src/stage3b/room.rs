@@ -72,10 +72,10 @@ fn the_latest_range_of_a_new_peer_counts(run: &mut Run<'_, Cluster>) -> Outcome 
 
     bench.deliver(&heartbeat(&child(), voter(21, 1), voter(22, 2)))?;
     let fact = format!("{fact}; then a heartbeat said that r8 ends at k");
-    let what = "a peer without data keeps a range that its region no longer has";
+    let what = "a peer without data does not answer a heartbeat whose range is free";
     ensure(bench.has_sent(MsgHeartbeatResponse), what, &fact, "the heartbeat got no response")?;
     bench.deliver(&append())?;
-    let what = "a message that names no range is taken to name all keys";
+    let what = "a peer without data does not answer an append, although it has room";
     ensure(!bench.sent.is_empty(), what, fact, "the next append got no response")
 }
 
@@ -86,22 +86,46 @@ fn the_latest_range_of_a_new_peer_counts(run: &mut Run<'_, Cluster>) -> Outcome 
 ///
 /// Hint: `suspect`.
 fn a_peer_in_the_way_asks_whether_it_is_a_member(run: &mut Run<'_, Cluster>) -> Outcome {
-    let config = config(&[parent()]);
+    expect_suspected(run, &[parent()], &child())
+}
+
+// graded: 3B after 3B.birth, chapter-3b.md#room, since 0.1.17
+/// If several regions are in the way of a new peer, each of them asks whether it is still a member.
+///
+/// Any of them may be the obsolete one.
+///
+/// Hint: `suspect` each region that overlaps.
+fn every_peer_in_the_way_asks_whether_it_is_a_member(run: &mut Run<'_, Cluster>) -> Outcome {
+    let whole = Region { id: 9, end_key: "".into(), ..child() };
+    expect_suspected(run, &[child(), right_half(parent())], &whole)
+}
+
+/// Checks that the peer of each of the store's `regions` asks, while a leader of `new` wants room.
+fn expect_suspected(run: &mut Run<'_, Cluster>, regions: &[Region], new: &Region) -> Outcome {
+    let config = config(regions);
     let timeout = config.election_tick;
     let mut bench = Bench::with(run, ME.store_id, config)?;
     bench.followers = Followers::Silent;
-    let mut has_asked = false;
+    let mut have_asked = Vec::new();
     for _ in 0..2 * timeout {
         bench.tick(1)?;
-        bench.deliver(&heartbeat(&child(), voter(21, 1), voter(22, 2)))?;
-        has_asked |= bench.sent.iter().any(|sent| sent.extra_msg.is_some());
+        bench.deliver(&heartbeat(new, voter(21, 1), voter(22, 2)))?;
+        let questions = bench.sent.iter().filter(|sent| sent.extra_msg.is_some());
+        have_asked.extend(questions.map(|sent| sent.region_id));
     }
-    ensure(
-        has_asked,
-        "a region that is in another one's way is never suspected of being obsolete",
-        "r7 had no leader for two election timeouts, while heartbeats of r8 asked for its range",
-        "its peer has not asked the other members",
-    )
+    for Region { id, .. } in regions {
+        ensure(
+            have_asked.contains(id),
+            "a peer that is in another region's way does not ask whether it is still a member",
+            format!(
+                "r{id} had no leader for two election timeouts, while heartbeats of r{} asked for \
+                 its range",
+                new.id
+            ),
+            "its peer has not asked the other members",
+        )?;
+    }
+    Ok(())
 }
 
 // graded: 3B after 3B.birth, chapter-3b.md#room, since 0.1.16

@@ -96,7 +96,7 @@ fn a_leader_counts_only_agreements_to_its_last_request(run: &mut Run<'_, Cluster
     )?;
     ensure(
         has_sent(&bench, MsgHibernateRequest) && sleeps_after(&mut bench, &[LEADER, OTHER])?,
-        "a leader does not ask again at each tick, or does not count agreements by peer id",
+        "a leader does not sleep although all members have agreed",
         "the region is idle, and peers 11 and 13 agree to the next request",
         "the leader still sends heartbeats",
     )

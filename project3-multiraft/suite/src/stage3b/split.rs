@@ -29,8 +29,6 @@ holes::graded_tests!(Cluster);
 ///
 /// Hint: where may a region start? Raw clients and transactional clients use the same map.
 fn an_invalid_split_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
-    cluster.settle()?;
     let (m, r) = (boundary(b"m"), boundary(b"r"));
     let cases: Vec<(&str, &[u8], Vec<test_cluster::Cut>)> = vec![
         ("at the empty key", b"a", one(b"")),
@@ -42,6 +40,42 @@ fn an_invalid_split_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
         ("at keys in falling order", b"a", [one(&r), one(&m)].concat()),
         ("at no key", b"a", vec![]),
     ];
+    first_region_refuses(run, cases)
+}
+
+// graded: 3B after 3B.split_check, chapter-3b.md#split, since 0.1.17
+/// A split with more peer ids than the region has peers is refused.
+///
+/// Its ids were made for other members than the region has now.
+///
+/// Hint: the two numbers must be equal.
+fn a_split_with_too_many_peer_ids_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
+    let cuts = vec![(boundary(b"m"), 900, vec![901, 902])];
+    first_region_refuses(run, vec![("a region of one peer with two peer ids", b"a", cuts)])
+}
+
+// graded: 3B after 3B.split_check, chapter-3b.md#split, since 0.1.17
+/// A split at several keys is refused if any of its requests is invalid, not only the first.
+///
+/// Hint: make all checks inside the loop.
+fn every_request_of_a_split_is_checked(run: &mut Run<'_, Cluster>) -> Outcome {
+    let with = |second| vec![(boundary(b"m"), 900, vec![901]), second];
+    let r = boundary(b"r");
+    let cases: Vec<(&str, &[u8], Vec<test_cluster::Cut>)> = vec![
+        ("at m, and at a key that is not encoded", b"a", with((b"r".to_vec(), 910, vec![911]))),
+        ("at m, and at r without an id for the peer", b"a", with((r.clone(), 910, vec![]))),
+        ("at m, and at r without an id for the region", b"a", with((r, 0, vec![911]))),
+    ];
+    first_region_refuses(run, cases)
+}
+
+/// Checks that a region with one peer and all keys refuses these splits, and still serves.
+fn first_region_refuses(
+    run: &mut Run<'_, Cluster>,
+    cases: Vec<(&str, &[u8], Vec<test_cluster::Cut>)>,
+) -> Outcome {
+    let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
+    cluster.settle()?;
     refused(&mut cluster, cases)?;
     cluster.put(b"a", b"1")?;
     cluster.finish()

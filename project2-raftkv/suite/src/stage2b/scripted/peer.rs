@@ -65,7 +65,7 @@ fn region_peer_and_store_ids_are_told_apart(run: &mut Tester<'_>) -> Outcome {
     ] {
         let header = Header { region, peer: Some((peer, store)), ..Header::default() };
         same(
-            "`check` compares the wrong ids, or refuses a peer of another store",
+            "a request got the wrong answer",
             format!(
                 "this is peer {PEER} of region {REGION} on store {STORE}; the header names peer \
                  {peer} of region {region} on store {store}"
@@ -161,7 +161,7 @@ fn a_snapshot_is_acknowledged_when_it_is_durable(run: &mut Tester<'_>) -> Outcom
     let mut subjects = Subjects::new(run)?;
     let early = subjects.peer(snapshot_ready())?.sent + subjects.peer(ToPeer::Installed(20))?.sent;
     same(
-        "the acknowledgement of a snapshot does not wait in `unpersisted` for the disk",
+        "a snapshot is not acknowledged at the moment when it becomes durable",
         "a Ready has a snapshot and one persisted message; sent (before, after) it is durable",
         &(0, 1),
         &(early, subjects.peer(ToPeer::Persisted)?.sent),
@@ -199,7 +199,7 @@ fn an_admin_command_sees_the_entries_before_it_as_applied(run: &mut Tester<'_>) 
     let fact = "entries 7 and 9 of the task 6..=9 are admin commands";
     same("the result of a task lacks outcomes of its admin commands", fact, &2, &seen.len())?;
     same(
-        "`applied_index` does not advance after each entry",
+        "an admin command sees the wrong applied index",
         format!("{fact}; the applied indexes that they see"),
         &vec![6, 8],
         &seen,

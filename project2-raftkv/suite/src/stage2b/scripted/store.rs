@@ -5,7 +5,7 @@ use sim::failure::Outcome;
 
 use crate::harness::scripted::{Handoff, Subjects, Tester, ToStore};
 use crate::harness::unit::bench::{INIT, must, same};
-use crate::harness::unit::messages::{heartbeat, put};
+use crate::harness::unit::messages::{append, heartbeat, mark, put};
 
 holes::graded_tests!(Handoff);
 
@@ -157,6 +157,27 @@ fn an_idle_store_syncs_its_data(run: &mut Tester<'_>) -> Outcome {
     )
 }
 
+// graded: 2B after 2B.round, since 0.1.17, chapter-2b.md#rounds
+/// A sync that is due also takes place in a round that has new data.
+///
+/// A busy store has new data in every round, and must not wait for a pause (R5).
+///
+/// Hint: `flush_is_due` counts whether `self.data` is empty or not.
+fn a_busy_store_syncs_its_data(run: &mut Tester<'_>) -> Outcome {
+    let mut subjects = Subjects::new(run)?;
+    subjects.deliver(append(2, 6, INIT, vec![put(6, 6, &[("a", "1")]), mark(7, 6)], 6))?;
+    commits(&mut subjects)?;
+    subjects.store(ToStore::Now(2 * SECOND))?;
+    subjects.deliver(heartbeat(2, 6, 7))?;
+    let all = commits(&mut subjects)?;
+    must(
+        all.first() == Some(&"synced"),
+        "a commit of the data is not synced, although a sync is due",
+        "entry 6 was applied two seconds ago, so `flush_is_due` is true; now entry 7 is applied",
+        format!("the commits since then: {all:?}"),
+    )
+}
+
 // graded: 2B after 2B.round, since 0.1.4, chapter-2b.md#rounds
 /// A sync that other code has requested takes place.
 ///
@@ -165,7 +186,7 @@ fn a_requested_sync_is_kept(run: &mut Tester<'_>) -> Outcome {
     let mut subjects = Subjects::new(run)?;
     subjects.store(ToStore::Join)?;
     same(
-        "`commit_data` drops a sync that was already requested",
+        "a requested sync does not lead to one synced commit",
         "`Store::join` has asked for a sync, and `flush_is_due` is false; the commits",
         &vec!["synced"],
         &commits(&mut subjects)?,
@@ -187,5 +208,24 @@ fn a_running_commit_holds_back_no_answer(run: &mut Tester<'_>) -> Outcome {
         "a follower has refused two reads; the number of answers in the next round",
         &2,
         &subjects.store(ToStore::Poll)?.answers.len(),
+    )
+}
+
+// graded: 2B after 2B.round, since 0.1.17, chapter-2b.md#rounds
+/// A round sends its messages even while a commit of the data is running.
+///
+/// Otherwise one slow commit would delay the heartbeats, and could cause an election.
+///
+/// Hint: only `commit_data` needs to know whether a commit is running.
+fn a_running_commit_holds_back_no_message(run: &mut Tester<'_>) -> Outcome {
+    let mut subjects = Subjects::new(run)?;
+    subjects.store(ToStore::Join)?;
+    subjects.store(ToStore::Poll)?;
+    subjects.deliver(heartbeat(2, INIT.1, INIT.0))?;
+    same(
+        "a round does not send its messages while a commit of the data is running",
+        "a follower gets a heartbeat; the number of messages in the next round",
+        &1,
+        &subjects.store(ToStore::Poll)?.sent,
     )
 }

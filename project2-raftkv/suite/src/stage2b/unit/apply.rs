@@ -1,5 +1,6 @@
 //! Tests of applying committed entries to the data.
 
+use proto::raft_cmdpb::RaftRequestHeader;
 use sim::failure::Outcome;
 
 use crate::harness::unit::bench::{Bench, INIT, Tester, must, same};
@@ -282,26 +283,36 @@ fn an_admin_command_takes_effect_only_on_its_own_region(run: &mut Tester<'_>) ->
 ///
 /// Hint: `region::check_epoch` accepts all of these. Does it get the region as it is now?
 fn a_request_for_the_current_range_is_executed(run: &mut Tester<'_>) -> Outcome {
-    for (header, what) in [
-        (Some(made_for(1, Some((1, 2)))), "conf_ver=1 version=2"),
-        (Some(made_for(1, Some((0, 2)))), "conf_ver=0 version=2"),
-        (Some(made_for(1, None)), "no epoch"),
-        (None, "no header"),
-    ] {
-        let mut bench = Bench::region(run, 3)?;
-        bench.open()?;
-        let write = with_header(put(7, 6, &[("a", "1")]), header);
-        same(
-            "a request that fits its region was refused",
-            format!(
-                "entry 6 leaves the region the keys before m, at conf_ver=1 version=2; entry 7 \
-                 sets a, and has {what}; their results"
-            ),
-            &vec!["success", "success"],
-            &results(&bench.apply(vec![split(6, 6, "m"), write])?),
-        )?;
-    }
-    Ok(())
+    expect_executed(run, Some(made_for(1, Some((1, 2)))), "conf_ver=1 version=2")?;
+    expect_executed(run, Some(made_for(1, Some((0, 2)))), "conf_ver=0 version=2")?;
+    expect_executed(run, Some(made_for(1, None)), "no epoch")?;
+    expect_executed(run, None, "no header")
+}
+
+// graded: 2B after 2B.apply, since 0.1.17, chapter-2b.md#the-region-of-a-request
+/// An entry for the current range is executed even if its `conf_ver` is newer than the region's.
+///
+/// A client may hear of a change of members before the leader has applied it.
+///
+/// Hint: `region::check_epoch` compares only one of the two numbers.
+fn an_entry_with_a_newer_conf_ver_is_executed(run: &mut Tester<'_>) -> Outcome {
+    expect_executed(run, Some(made_for(1, Some((2, 2)))), "conf_ver=2 version=2")
+}
+
+/// Checks that a write with this header is executed after a split.
+fn expect_executed(run: &mut Tester<'_>, header: Option<RaftRequestHeader>, what: &str) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    let write = with_header(put(7, 6, &[("a", "1")]), header);
+    same(
+        "a request that fits its region was refused",
+        format!(
+            "entry 6 leaves the region the keys before m, at conf_ver=1 version=2; entry 7 sets a, \
+             and has {what}; their results"
+        ),
+        &vec!["success", "success"],
+        &results(&bench.apply(vec![split(6, 6, "m"), write])?),
+    )
 }
 
 // graded: 2B after 2B.apply, chapter-2b.md#the-region-of-a-request, since 0.1.11
@@ -311,13 +322,28 @@ fn a_request_for_the_current_range_is_executed(run: &mut Tester<'_>) -> Outcome 
 ///
 /// Hint: the request's header has the epoch. See `region::check_epoch`.
 fn an_entry_of_another_epoch_is_refused(run: &mut Tester<'_>) -> Outcome {
+    expect_refused(run, (0, 0), "an older epoch")
+}
+
+// graded: 2B after 2B.apply, chapter-2b.md#the-region-of-a-request, since 0.1.17
+/// An entry with a newer version than its region is refused, too.
+///
+/// Any other version stands for another range.
+///
+/// Hint: `region::check_epoch`.
+fn an_entry_of_a_newer_version_is_refused(run: &mut Tester<'_>) -> Outcome {
+    expect_refused(run, (1, 2), "a newer version")
+}
+
+/// Checks that a write with this epoch is refused by a region with the epoch 1:1.
+fn expect_refused(run: &mut Tester<'_>, epoch: (u64, u64), what: &str) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
-    let stale = with_header(put(6, 6, &[("a", "1")]), Some(made_for(1, Some((0, 0)))));
+    let stale = with_header(put(6, 6, &[("a", "1")]), Some(made_for(1, Some(epoch))));
     let outcome = bench.apply(vec![stale, put(7, 6, &[("c", "1")])])?;
     let refused: Vec<bool> = outcome.entries.iter().map(|(.., no)| no.is_some()).collect();
-    let fact = "entry 6 has an older epoch than its region; entries 6 and 7 refused";
-    same("the epoch is not checked when an entry is applied", fact, &vec![true, false], &refused)?;
+    let fact = format!("entry 6 has {what} than its region; entries 6 and 7 refused");
+    same("the wrong entries were refused", fact, &vec![true, false], &refused)?;
     same("a refused entry has changed the data", "a is", &None, &bench.get("a")?)
 }
 
@@ -330,16 +356,30 @@ fn an_entry_of_another_epoch_is_refused(run: &mut Tester<'_>) -> Outcome {
 /// Hint: return `Error::Corrupt`.
 fn a_gap_stops_the_store(run: &mut Tester<'_>) -> Outcome {
     for next in [8, 6, 5] {
-        let mut bench = Bench::region(run, 3)?;
-        bench.open()?;
-        bench.apply(vec![put(6, 6, &[("a", "1")])])?;
-        let stopped = bench.may_stop(Input::Apply(vec![put(next, 6, &[("a", "2")])]))?;
-        must(
-            stopped.is_err(),
-            "the store continued after a gap between entries",
-            format!("entry 6 is applied; the next one was {next}"),
-            "the store applied it: return `Error::Corrupt`",
-        )?;
+        expect_stop(run, &[next])?;
     }
     Ok(())
+}
+
+// graded: 2B after 2B.apply, since 0.1.17, chapter-2b.md#apply
+/// A gap between two entries of one task stops the store, too.
+///
+/// Hint: check each entry, not only the first one.
+fn a_gap_within_a_task_stops_the_store(run: &mut Tester<'_>) -> Outcome {
+    expect_stop(run, &[7, 9])?;
+    expect_stop(run, &[7, 7])
+}
+
+/// Checks that a task with these indexes is an error after entry 6.
+fn expect_stop(run: &mut Tester<'_>, indexes: &[u64]) -> Outcome {
+    let mut bench = Bench::region(run, 3)?;
+    bench.open()?;
+    bench.apply(vec![put(6, 6, &[("a", "1")])])?;
+    let task = indexes.iter().map(|&index| put(index, 6, &[("a", "2")])).collect();
+    must(
+        bench.may_stop(Input::Apply(task))?.is_err(),
+        "the store continued after a gap between entries",
+        format!("entry 6 is applied; the next task has the entries {indexes:?}"),
+        "`apply` returned Ok, not `Error::Corrupt`",
+    )
 }

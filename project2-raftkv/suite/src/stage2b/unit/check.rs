@@ -151,6 +151,17 @@ fn an_old_epoch_is_answered_with_the_region(run: &mut Tester<'_>) -> Outcome {
     )
 }
 
+// graded: 2B after 2B.check, since 0.1.17, chapter-2b.md#who-is-served
+/// A request with a newer version gets `EpochNotMatch`, too.
+///
+/// Its client knows of a split that this peer has not applied, so the two mean different ranges.
+///
+/// Hint: `region::check_epoch`.
+fn a_newer_version_is_refused(run: &mut Tester<'_>) -> Outcome {
+    let newer = Header { epoch: Some((1, 2)), ..header() };
+    table(&mut Bench::elected(run, 1)?, &[(newer, "EpochNotMatch")])
+}
+
 // graded: 2B after 2B.check, chapter-2b.md#who-is-served
 /// A request with several mistakes gets the error of the first check that fails.
 ///
@@ -192,12 +203,26 @@ fn the_first_failed_check_decides_the_error(run: &mut Tester<'_>) -> Outcome {
 ///
 /// Hint: `region::check_epoch` compares only one of the two numbers.
 fn only_the_version_of_an_epoch_counts(run: &mut Tester<'_>) -> Outcome {
+    expect_served_with_conf_ver(run, 0)
+}
+
+// graded: 2B after 2B.check, since 0.1.17, chapter-2b.md#who-is-served
+/// A request is served even if its `conf_ver` is newer than the region's.
+///
+/// A client may hear of a change of members before this peer has applied it.
+///
+/// Hint: `region::check_epoch` compares only one of the two numbers.
+fn a_newer_conf_ver_is_served(run: &mut Tester<'_>) -> Outcome {
+    expect_served_with_conf_ver(run, 2)
+}
+
+fn expect_served_with_conf_ver(run: &mut Tester<'_>, conf_ver: u64) -> Outcome {
     let mut bench = Bench::elected(run, 1)?;
     same(
-        "a request was refused because of its `conf_ver`",
-        "the region has conf_ver=1 version=1, the header conf_ver=0 version=1",
+        "a request that differs only in its `conf_ver` was refused",
+        format!("the region has conf_ver=1 version=1, the header conf_ver={conf_ver} version=1"),
         &"taken",
-        &verdict(&mut bench, Header { epoch: Some((0, 1)), ..header() })?,
+        &verdict(&mut bench, Header { epoch: Some((conf_ver, 1)), ..header() })?,
     )
 }
 

@@ -71,6 +71,21 @@ fn replaced_entries_are_not_read_again(run: &mut Tester<'_>) -> Outcome {
     expect(&mut bench, 6, &[vec![entry(6, 6)], entries(7..=14, 7)].concat(), "the whole log is")
 }
 
+// graded: 2B after 2B.log_append, since 0.1.17, chapter-2b.md#the-log-on-disk
+/// New entries also replace entries that the same batch has appended.
+///
+/// One round may have the Readys of two leaders.
+///
+/// Hint: the operations of a batch take effect in their order, and each append needs its deletion.
+fn an_append_replaces_entries_of_its_own_batch(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = Bench::new(run)?;
+    let old = (6..=9).map(|index| append(entries(index..=index, 6)));
+    bench.commit(old.chain([append(entries(7..=9, 7))]).collect())?;
+    let wanted = [vec![entry(6, 6)], entries(7..=9, 7)].concat();
+    let story = "one batch appended 6..=9 of term 6 one by one, then 7..=9 of term 7; the log is";
+    expect(&mut bench, 6, &wanted, story)
+}
+
 // graded: 2B after 2B.restart, chapter-2b.md#the-log-on-disk
 /// Every range of appended entries can be read back, and a restarted peer finds the last one.
 ///

@@ -5,7 +5,7 @@ use sim::failure::Outcome;
 use crate::harness::unit::bench::{Bench, INIT, Tester, must, same, told};
 use crate::harness::unit::leader::Settled;
 use crate::harness::unit::messages::{append, header, kind, mark, propose, put, vote};
-use crate::harness::unit::protocol::{ClientAnswer, Header, Input, Parts};
+use crate::harness::unit::protocol::{ClientAnswer, Entry, Header, Input, Parts};
 
 holes::graded_tests!(Parts);
 
@@ -20,6 +20,18 @@ fn verdict(told: &ClientAnswer) -> &'static str {
 
 fn verdicts(settled: &Settled) -> Vec<(u32, &'static str)> {
     settled.told.iter().map(|(number, told)| (*number, verdict(told))).collect()
+}
+
+/// Lets the leader propose two writes, entries 7 and 8 of term 6. Then the leader of term 7 keeps
+/// the log up to `kept`, appends `new`, and commits all of it.
+fn depose(bench: &mut Bench<'_, '_>, kept: u64, new: Vec<Entry>) -> Outcome<Settled> {
+    for number in 1..=2 {
+        bench.taken(propose(number, header(), "k", "old"))?.ok();
+    }
+    bench.settle()?;
+    let last = kept + new.len() as u64;
+    bench.done(append(2, 7, (kept, 6), new, last))?;
+    bench.settle()
 }
 
 // graded: 2B after 2B.applied, chapter-2b.md#the-fate-of-a-proposal
@@ -64,7 +76,7 @@ fn the_peer_learns_the_applied_index(run: &mut Tester<'_>) -> Outcome {
     bench.done(append(2, 6, INIT, vec![mark(6, 6), mark(7, 6)], 7))?;
     bench.persist_all()?;
     same(
-        "`on_applied` does not advance the peer's applied index",
+        "the peer's applied index is wrong after `on_applied`",
         "entries 6 and 7 are applied and visible; `Peer::applied`",
         &7,
         &bench.round(Input::Applied(vec![(6, 6), (7, 6)]))?.applied,
@@ -115,13 +127,7 @@ fn each_write_gets_its_own_answer(run: &mut Tester<'_>) -> Outcome {
 /// Hint: compare the terms at the same index.
 fn a_write_whose_entry_was_replaced_is_stale(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
-    for number in 1..=2 {
-        bench.taken(propose(number, header(), "k", "old"))?.ok();
-    }
-    bench.settle()?;
-    let new = vec![mark(7, 7), put(8, 7, &[("k", "new")])];
-    bench.done(append(2, 7, (6, 6), new, 8))?;
-    let after = bench.settle()?;
+    let after = depose(&mut bench, 6, vec![mark(7, 7), put(8, 7, &[("k", "new")])])?;
     same(
         "replaced writes were not answered with StaleCommand",
         "entries 7 and 8 of term 7 have replaced those of term 6; the answers are",
@@ -139,6 +145,33 @@ fn a_write_whose_entry_was_replaced_is_stale(run: &mut Tester<'_>) -> Outcome {
         format!("{:?}", after.told),
     )?;
     same("a refused write changed the data", "k is", &Some("new".to_owned()), &bench.get("k")?)
+}
+
+// graded: 2B after 2B.applied, since 0.1.17, chapter-2b.md#the-fate-of-a-proposal
+/// A write succeeds when its entry is applied, even if another leader has committed it.
+///
+/// The next leader keeps every entry that has reached it. Such a write has happened. After a
+/// definite refusal, its client would send it again, and it would happen twice.
+///
+/// Hint: only the index and the term of the applied entry decide, not the role of this peer.
+fn a_write_that_the_next_leader_commits_succeeds(run: &mut Tester<'_>) -> Outcome {
+    for (kept, story, second) in [
+        (8, "has kept both", "written"),
+        (7, "has kept the first and replaced the second", "StaleCommand"),
+    ] {
+        let mut bench = Bench::leader(run, 3)?;
+        let after = depose(&mut bench, kept, vec![mark(kept + 1, 7)])?;
+        same(
+            "the writes of a deposed leader got the wrong answers",
+            format!(
+                "they were 7@6 and 8@6; the leader of term 7 {story}, and its whole log is \
+                 applied; the answers are"
+            ),
+            &vec![(1, "written"), (2, second)],
+            &verdicts(&after),
+        )?;
+    }
+    Ok(())
 }
 
 // graded: 2B after 2B.applied, chapter-2b.md#the-fate-of-a-proposal
@@ -172,7 +205,7 @@ fn two_terms_at_one_index_are_told_apart(run: &mut Tester<'_>) -> Outcome {
     let mut seen = verdicts(&after);
     seen.sort_unstable();
     same(
-        "proposals of two terms were mixed up",
+        "the writes of two terms got the wrong answers",
         "7@7, 8@8 and 9@8 are applied; the writes were 7@6, 8@6 and 9@8; the answers are",
         &vec![(1, "StaleCommand"), (2, "StaleCommand"), (3, "written")],
         &seen,

@@ -214,7 +214,7 @@ fn a_new_tail_of_the_same_length_is_written(run: &mut Tester<'_>) -> Outcome {
     bench.done(hard(7, 0, INIT.0, true))?;
     bench.done(append(7..=8, 7, true))?;
     same(
-        "entries are not written if the last index, the term and the vote stay the same",
+        "the log's file lacks the entries that have replaced others",
         "[7@7 8@7] have replaced [7@6 8@6]; the log's file",
         &Ok(entries(7..=8, 7)),
         &bench.read_log(7, 9, u64::MAX)?,
@@ -231,7 +231,7 @@ fn the_last_term_is_not_the_current_term(run: &mut Tester<'_>) -> Outcome {
     let entries = vec![entry(6, 6), entry(7, 8)];
     bench.done(Input::Append { entries, hard: Some((9, 0, INIT.0)), commit: true })?;
     same(
-        "`last_term` is not the term of the last new entry",
+        "the storage returns the wrong term for its last entry",
         "[6@6 7@8] were appended in term 9; the term of entry 7",
         &Ok(8),
         &bench.term(7)?,

@@ -313,7 +313,7 @@ fn a_late_confirmation_does_not_cover_a_newer_read(run: &mut Tester<'_>) -> Outc
     ask(&mut bench, 2, u64::MAX)?;
     bench.done(late)?;
     same(
-        "the confirmation of an expired group of reads was used for a newer group",
+        "a read was answered without a confirmation of its own",
         "read 1 expired, read 2 arrived, and then only read 1 was confirmed; the answers are",
         &Vec::new(),
         &bench.settle()?.told,
@@ -338,7 +338,7 @@ fn each_group_of_reads_waits_for_its_own_index(run: &mut Tester<'_>) -> Outcome 
     let mut told = bench.round(Input::Applied(vec![(7, 6), (8, 6)]))?.told;
     told.retain(|(_, answer)| matches!(answer, ClientAnswer::Granted(..)));
     same(
-        "`grant` does not compare each group's index with the applied index",
+        "the wrong reads were granted",
         "confirmed reads wait for indexes 7, 8 and 9, and 8 is applied; granted are those at",
         &vec![7, 8],
         &told.into_iter().map(|(number, _)| number).collect(),

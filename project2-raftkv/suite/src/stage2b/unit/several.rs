@@ -57,7 +57,7 @@ fn one_write_covers_all_readys_of_its_round(run: &mut Tester<'_>) -> Outcome {
     bench.done(Input::ReadyAndMore)?;
     let ready = write(&mut bench, append(2, 6, (6, 6), entries(7..=7, 6), 5))?;
     same(
-        "the number in `round.ready` does not release all Readys of the round",
+        "the wrong acknowledgements were sent after the round's write",
         "two Readys of one round have entries 6 and 7, and the write is done; acknowledged are",
         &vec![6, 7],
         &acknowledged(&bench.round(Input::Persisted(ready))?),
@@ -74,7 +74,7 @@ fn replacing_durable_entries_lowers_the_durable_index(run: &mut Tester<'_>) -> O
     bench.persist_all()?;
     bench.done(append(3, 7, (7, 6), entries(8..=10, 7), 5))?;
     same(
-        "`take_apart` does not lower `persisted` to the entry before the replaced ones",
+        "the peer's durable index is wrong after a Ready has replaced entries",
         "6..=9 of term 6 were durable, and a Ready has 8..=10 of term 7; the durable index",
         &7,
         &bench.round(Input::Ready)?.persisted,
@@ -94,7 +94,7 @@ fn any_later_ready_can_replace_entries(run: &mut Tester<'_>) -> Outcome {
             write(&mut bench, append(3, 7, (6, 6), entries(7..=7, 7), 5))?,
         ];
         same(
-            "`on_persisted` overlooks that a later Ready has replaced entries",
+            "the peer's durable index is wrong after `on_persisted`",
             format!(
                 "three Readys have [6@6 7@6 8@6], [9@6] and [7@7]; with {done} of them written, \
                  the durable index"
@@ -116,7 +116,7 @@ fn a_repeated_report_releases_nothing(run: &mut Tester<'_>) -> Outcome {
     bench.round(Input::Persisted(first))?;
     write(&mut bench, append(2, 6, (6, 6), entries(7..=7, 6), 5))?;
     same(
-        "`on_persisted` releases a Ready with a higher number than the reported one",
+        "a repeated report has released an acknowledgement",
         "the Ready of entry 6 is reported again, and that of entry 7 waits; acknowledged are",
         &Vec::new(),
         &acknowledged(&bench.round(Input::Persisted(first))?),

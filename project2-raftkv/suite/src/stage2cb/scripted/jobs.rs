@@ -36,6 +36,21 @@ fn a_snapshot_is_built_from_one_view(run: &mut Tester<'_>) -> Outcome {
     )
 }
 
+// graded: 2CB after 2CB.snap_build, since 0.1.17, chapter-2c.md#building-a-snapshot
+/// No snapshot is built of a peer that was removed.
+///
+/// In project 3, a removed peer leaves a tombstone, and then loses its data piece by piece.
+///
+/// Hint: `Applying` is not the only state other than `Normal`.
+fn no_snapshot_is_built_from_a_tombstone(run: &mut Tester<'_>) -> Outcome {
+    must(
+        Subjects::new(run)?.job(Job::BuildAfterRemoval)?.job_error.is_some(),
+        "a snapshot was built of a peer that was removed",
+        "the peer's state is Tombstone, and its apply state is still there",
+        "`SnapSource::build` returned Ok",
+    )
+}
+
 // graded: 2CB after 2CB.snap_build, since 0.1.12, chapter-2c.md#building-a-snapshot
 /// A failed read fails the whole snapshot. It is not the end of the data.
 ///

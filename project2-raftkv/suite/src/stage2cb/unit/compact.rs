@@ -131,11 +131,7 @@ fn an_impossible_command_is_invalid(run: &mut Tester<'_>) -> Outcome {
 /// Hint: keep the whole round that has the first needed entry.
 fn exactly_the_needed_entries_stay(run: &mut Tester<'_>) -> Outcome {
     for index in 5..=12u64 {
-        let mut bench = Bench::new(run)?;
-        for round in [6..=7, 8..=10, 11..=11, 12..=14] {
-            bench.commit(vec![Op::Append(REGION, entries(round, 6))])?;
-        }
-        bench.commit(vec![Op::Compact(REGION, index)])?;
+        let mut bench = truncate_four_rounds(run, index)?;
         let needed = entries((index + 1).max(6)..=14, 6);
         let found = bench.read_log((index + 1).max(6), 15, u64::MAX)?;
         same(
@@ -155,6 +151,33 @@ fn exactly_the_needed_entries_stay(run: &mut Tester<'_>) -> Outcome {
         }
     }
     Ok(())
+}
+
+// graded: 2CB after 2CB.log_compact, since 0.1.17, chapter-2c.md#cutting-the-log
+/// A truncation removes every round without a needed entry, not only the first one.
+///
+/// Hint: delete one range of keys, which ends at the round that has the first needed entry.
+fn a_truncation_removes_several_rounds(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = truncate_four_rounds(run, 11)?;
+    for index in [6, 8, 11] {
+        must(
+            bench.read_log(index, index + 1, u64::MAX)?.is_err(),
+            "a truncation has not removed old entries",
+            "the rounds were 6..=7, 8..=10, 11 and 12..=14, and the log was truncated up to 11",
+            format!("entry {index} can be read"),
+        )?;
+    }
+    Ok(())
+}
+
+/// Appends the entries 6 to 14 in four rounds, and truncates the log up to `index`.
+fn truncate_four_rounds<'w, 'a>(run: &'w mut Tester<'a>, index: u64) -> Outcome<Bench<'w, 'a>> {
+    let mut bench = Bench::new(run)?;
+    for round in [6..=7, 8..=10, 11..=11, 12..=14] {
+        bench.commit(vec![Op::Append(REGION, entries(round, 6))])?;
+    }
+    bench.commit(vec![Op::Compact(REGION, index)])?;
+    Ok(bench)
 }
 
 // graded: 2CB after 2CB.log_compact, chapter-2c.md#cutting-the-log

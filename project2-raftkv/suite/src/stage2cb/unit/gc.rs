@@ -111,6 +111,27 @@ fn index_of(admin: &[u8]) -> u64 {
     compact.map_or(0, |compact| compact.compact_index)
 }
 
+// graded: 2CB after 2CB.log_gc, since 0.1.17, chapter-2c.md#where-to-cut
+/// A slow follower is given up when the log has exactly twice the limit, and not one entry earlier.
+///
+/// Hint: `log_is_long` shows how the log is measured and compared.
+fn a_slow_follower_is_given_up_at_twice_the_limit(run: &mut Tester<'_>) -> Outcome {
+    let mut bench = long(run, 7)?;
+    for (durable, wanted) in [(24, 7), (25, 25)] {
+        same(
+            "the log is truncated up to the wrong index",
+            format!(
+                "the limit is 10, the {} entries 6..={durable} are durable, and peer 3 has entries \
+                 up to 7; (index, term)",
+                durable - INIT.0
+            ),
+            &Some((wanted, 6)),
+            &place(&mut bench, 10, durable)?,
+        )?;
+    }
+    Ok(())
+}
+
 // graded: 2CB after 2CB.log_gc, chapter-2c.md#where-to-cut
 /// The log is never truncated beyond the last durable index of the data (R4).
 ///
@@ -138,13 +159,30 @@ fn truncation_stops_at_the_durable_index(run: &mut Tester<'_>) -> Outcome {
 ///
 /// Hint: return an index after the truncated one, or `None`.
 fn a_truncated_log_is_left_alone(run: &mut Tester<'_>) -> Outcome {
-    let mut bench = long(run, 10)?;
+    expect_no_useless_command(run, 10)
+}
+
+// graded: 2CB after 2CB.log_gc, since 0.1.17, chapter-2c.md#where-to-cut
+/// No command names an entry before the start of the log, even if a follower is that far behind.
+///
+/// That follower needs a snapshot already, and the entry that it has reached is gone.
+///
+/// Hint: return an index after the truncated one, or `None`.
+fn no_command_names_an_entry_before_the_log(run: &mut Tester<'_>) -> Outcome {
+    expect_no_useless_command(run, 8)
+}
+
+/// Checks the command for a log that is truncated up to 10, if peer 3 has entries up to `third`.
+fn expect_no_useless_command(run: &mut Tester<'_>, third: u64) -> Outcome {
+    let mut bench = long(run, third)?;
     bench.done(Input::Compacted(10, 6))?;
-    same(
-        "the log is truncated again at the same index",
-        "the log is truncated up to 10, and peer 3 has up to 10; the result must be",
-        &None,
-        &place(&mut bench, 16, 26)?,
+    let command = place(&mut bench, 16, 26)?;
+    // A follower that needs a snapshot already loses nothing by a further truncation.
+    must(
+        command.is_none_or(|(index, _)| third < 10 && index > 10),
+        "a command truncates no further entry, or one that a follower needs",
+        format!("the log is truncated up to 10, and peer 3 has the entries up to {third}"),
+        format!("the command's (index, term) is {command:?}"),
     )
 }
 
@@ -203,7 +241,7 @@ fn the_length_of_a_log_begins_at_its_truncated_entry(run: &mut Tester<'_>) -> Ou
     let mut bench = long(run, 22)?;
     bench.done(Input::Compacted(18, 6))?;
     same(
-        "truncated entries count for the log's length, so a follower is given up too early",
+        "the log is truncated up to the wrong index",
         "the log is 19..=26, the limit is 6, and peer 3 has up to 22; (index, term)",
         &Some((22, 6)),
         &place(&mut bench, 6, 26)?,

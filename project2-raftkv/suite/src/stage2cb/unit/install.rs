@@ -50,9 +50,15 @@ fn receiver<'w, 'a>(run: &'w mut Tester<'a>, sent: &Sent) -> Outcome<Bench<'w, '
 }
 
 fn install(sent: &Sent, at_once: bool) -> Input {
-    let bytes = sent.parts.iter().map(|part| part.len() as u64).sum();
-    let at_once = if at_once { u64::MAX } else { 0 };
-    Input::Install { label: sent.label.clone(), state: STATE, at_once, bytes }
+    install_with_limit(sent, if at_once { u64::MAX } else { 0 })
+}
+
+fn install_with_limit(sent: &Sent, at_once: u64) -> Input {
+    Input::Install { label: sent.label.clone(), state: STATE, at_once, bytes: staged_bytes(sent) }
+}
+
+fn staged_bytes(sent: &Sent) -> u64 {
+    sent.parts.iter().map(|part| part.len() as u64).sum()
 }
 
 fn installed(sent: &Sent) -> Outcome<Dump> {
@@ -153,10 +159,23 @@ fn sweep(
 /// Hint: one batch, one `Engine::write`.
 fn a_small_snapshot_is_one_commit(run: &mut Tester<'_>) -> Outcome {
     let sent = built(run)?;
-    let new = installed(&sent)?;
-    let mut bench = receiver(run, &sent)?;
+    expect_one_commit(run, &sent, u64::MAX)
+}
+
+// graded: 2CB after 2CB.snap_install, chapter-2c.md#installing, since 0.1.17
+/// A snapshot of exactly `at_once` bytes is still installed in one transaction.
+///
+/// Hint: "at most" includes the limit.
+fn a_snapshot_at_the_limit_is_one_commit(run: &mut Tester<'_>) -> Outcome {
+    let sent = built(run)?;
+    expect_one_commit(run, &sent, staged_bytes(&sent))
+}
+
+fn expect_one_commit(run: &mut Tester<'_>, sent: &Sent, at_once: u64) -> Outcome {
+    let new = installed(sent)?;
+    let mut bench = receiver(run, sent)?;
     let (old, before) = (bench.dump()?, bench.disks.clone());
-    bench.done(install(&sent, true))?;
+    bench.done(install_with_limit(sent, at_once))?;
     sweep(&mut bench, &before, &old, &new, |_, found| {
         must(
             found.peer != "Applying",
@@ -217,7 +236,7 @@ fn a_restart_finishes_an_interrupted_installation(run: &mut Tester<'_>) -> Outco
         let found = bench.dump()?;
         must(
             found.peer != "Applying",
-            "a restart cannot finish an installation, because its label is not on the disk",
+            "a restart does not finish an installation",
             "`resume` looks for the snapshot under `keys::snapshot_install_key`",
             "after a power cut and `resume`, the peer is still Applying",
         )?;
@@ -228,11 +247,12 @@ fn a_restart_finishes_an_interrupted_installation(run: &mut Tester<'_>) -> Outco
 /// The two ways to install a snapshot: the argument of `install`, and its description.
 const WAYS: [(bool, &str); 2] = [(true, "at once"), (false, "in pieces")];
 
-/// Builds a snapshot whose region ends at `m`, as after a split that the receiver has missed.
-fn built_after_a_split(run: &mut Tester<'_>) -> Outcome<Sent> {
+/// Builds a snapshot of the keys from `start` to `m`, as after splits that the receiver has missed.
+fn built_after_a_split(run: &mut Tester<'_>, start: &'static str) -> Outcome<Sent> {
     let sent = built(run)?;
     let (mut snapshot, mut data) = label(&sent.label)?;
-    data.region = data.region.map(|region| Region { end_key: "m".into(), ..region });
+    data.region =
+        data.region.map(|region| Region { start_key: start.into(), end_key: "m".into(), ..region });
     snapshot.data = data.encode_to_vec().into();
     Ok(Sent { label: snapshot.encode_to_vec().into(), ..sent })
 }
@@ -250,7 +270,7 @@ fn old_data_is_removed_under_every_prefix(run: &mut Tester<'_>) -> Outcome {
         let mut bench = receiver(run, &sent)?;
         bench.apply(vec![put_engine_keys(8, 6, old.as_flattened())])?;
         bench.done(install(&sent, at_once))?;
-        let broke = "an installation does not replace every span of every column family";
+        let broke = "the state after installing a snapshot is wrong";
         expect(broke, how, &installed(&sent)?, &bench.dump()?)?;
     }
     Ok(())
@@ -263,7 +283,7 @@ fn old_data_is_removed_under_every_prefix(run: &mut Tester<'_>) -> Outcome {
 ///
 /// Hint: the region on the disk is as old as the data.
 fn the_region_comes_from_the_label(run: &mut Tester<'_>) -> Outcome {
-    let sent = built_after_a_split(run)?;
+    let sent = built_after_a_split(run, "")?;
     for (at_once, how) in WAYS {
         let mut bench = receiver(run, &sent)?;
         bench.done(install(&sent, at_once))?;
@@ -286,15 +306,31 @@ fn the_region_comes_from_the_label(run: &mut Tester<'_>) -> Outcome {
 ///
 /// Hint: remove only the `data_spans` of the label's region.
 fn keys_outside_the_region_stay(run: &mut Tester<'_>) -> Outcome {
-    let sent = built_after_a_split(run)?;
+    expect_kept(run, "", "zz")
+}
+
+// graded: 2CB after 2CB.snap_install, since 0.1.17, chapter-2c.md#installing
+/// An installation changes no key before the start of the snapshot's region.
+///
+/// In project 3, such a key may belong to the neighbour on the left.
+///
+/// Hint: each of the `data_spans` has a start as well as an end.
+fn keys_before_the_region_stay(run: &mut Tester<'_>) -> Outcome {
+    expect_kept(run, "a", "0")
+}
+
+/// Checks that a key survives the installation of a region from `start` to m.
+fn expect_kept(run: &mut Tester<'_>, start: &'static str, key: &str) -> Outcome {
+    let sent = built_after_a_split(run, start)?;
     for (at_once, how) in WAYS {
         let mut bench = receiver(run, &sent)?;
+        bench.apply(vec![put(8, 6, &[(key, "old")])])?;
         bench.done(install(&sent, at_once))?;
         must(
-            bench.get("zz")?.is_some(),
+            bench.get(key)?.is_some(),
             "an installation removed a key outside the range on the snapshot's label",
-            format!("a snapshot of a region that ends at m was installed {how}"),
-            "the key zz is gone",
+            format!("a snapshot of the region [\"{start}\", \"m\") was installed {how}"),
+            format!("the key {key} is gone"),
         )?;
     }
     Ok(())
