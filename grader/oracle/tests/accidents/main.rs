@@ -15,6 +15,7 @@ mod storms;
 mod project2 {
     #[allow(dead_code)]
     mod calls;
+    mod cause;
     pub mod files;
     mod jobs;
     mod life;
