@@ -1,21 +1,25 @@
-//! The handlers that write.
+//! The handlers of Percolator's writes: prewrite, commit, rollback, and the calls with which others
+//! finish a transaction or its client keeps it alive.
+//!
+//! Each handler checks its request, and passes its command to `execute`. The handlers of TiKV's
+//! other writes are in `writes/`: `async_commit.rs`, `pessimistic.rs` and `gc.rs`.
+
+mod async_commit;
+mod gc;
+mod pessimistic;
 
 use proto::kvrpcpb::{
-    BatchRollbackRequest, BatchRollbackResponse, CheckSecondaryLocksRequest,
-    CheckSecondaryLocksResponse, CleanupRequest, CleanupResponse, CommitRequest, CommitResponse,
-    Context, DeleteRangeRequest, DeleteRangeResponse, GcRequest, GcResponse,
-    PessimisticRollbackRequest, PessimisticRollbackResponse, PrewriteRequest, PrewriteResponse,
-    ResolveLockRequest, ResolveLockResponse, TxnHeartBeatRequest, TxnHeartBeatResponse,
-    UnsafeDestroyRangeRequest, UnsafeDestroyRangeResponse,
+    BatchRollbackRequest, BatchRollbackResponse, CleanupRequest, CleanupResponse, CommitRequest,
+    CommitResponse, PrewriteRequest, PrewriteResponse, ResolveLockRequest, ResolveLockResponse,
+    TxnHeartBeatRequest, TxnHeartBeatResponse,
 };
 use standalone::Storage;
 use standalone::storage::MAX_BATCH_LEN;
 
 use super::checks::{can_be_locked, check_prewrite, check_resolve};
-use super::{TxnApi, context, is_indefinite};
+use super::{TxnApi, context};
 use crate::commands::{self, Decided};
-use crate::mvcc::{Lock, LockKind, MvccReader};
-use crate::{Error, Result, TimeStamp};
+use crate::{Error, Result};
 
 /// The result of one attempt to roll back.
 enum RollbackStep {
@@ -56,53 +60,6 @@ impl<S: Storage> TxnApi<S> {
         let (start, at) = (request.start_version, request.for_update_ts);
         self.check_age(start)?;
         self.read_in_write(start, at, commands::keys_read(request))
-    }
-
-    /// Prewrites keys with a commit timestamp that this store chooses: see
-    /// [`concurrency`](crate::concurrency).
-    async fn prewrite_and_promise(
-        &self,
-        context: &Context,
-        request: &PrewriteRequest,
-    ) -> Result<PrewriteResponse> {
-        let keys = || request.mutations.iter().map(|mutation| &mutation.key[..]);
-        loop {
-            self.wait_until_synced(context.region_id).await?;
-            let mut promised = None;
-            let result = self
-                .execute(context, keys(), |reader| {
-                    // Check again now that the reader has a term: the leader may have changed
-                    // during the wait.
-                    if !self.concurrency.is_synced(context.region_id) {
-                        return Ok(Decided::only(None));
-                    }
-                    self.read_in_prewrite(request)?;
-                    let start_ts = TimeStamp::new(request.start_version);
-                    let (primary, ttl) = (&request.primary_lock, request.lock_ttl);
-                    let lock = Lock::new(LockKind::Put, primary, start_ts, ttl);
-                    let floor = request
-                        .start_version
-                        .max(request.for_update_ts)
-                        .saturating_add(1)
-                        .max(request.min_commit_ts);
-                    let locks = self.concurrency.promise(floor.into(), lock, keys());
-                    let chosen = locks.min_commit_ts();
-                    promised = Some(locks);
-                    // Above the client's limit, the transaction continues as an ordinary one.
-                    let allowed =
-                        request.max_commit_ts == 0 || chosen.get() <= request.max_commit_ts;
-                    let decided = commands::prewrite(reader, request, allowed.then_some(chosen))?;
-                    Ok(Decided::new(decided.modifies, Some(decided.response)))
-                })
-                .await;
-            match (&result, promised) {
-                (Err(error), Some(locks)) if is_indefinite(error) => locks.keep(),
-                _ => {}
-            }
-            if let Some(response) = result? {
-                return Ok(response);
-            }
-        }
     }
 
     /// Phase two of a commit.
@@ -186,50 +143,6 @@ impl<S: Storage> TxnApi<S> {
         }
     }
 
-    /// Releases pessimistic locks. A request without keys means all keys of the region.
-    ///
-    /// # Errors
-    /// Errors of the storage.
-    pub async fn kv_pessimistic_rollback(
-        &self,
-        request: PessimisticRollbackRequest,
-    ) -> Result<PessimisticRollbackResponse> {
-        let context = context(request.context.as_ref());
-        let (start_version, for_update_ts) = (request.start_version, request.for_update_ts);
-        let search = ResolveLockRequest { start_version, keys: request.keys, ..Default::default() };
-        self.execute_on_locks(&context, &search, |reader, keys| {
-            let keys = keys.iter().map(|key| key.clone().into()).collect();
-            let part = PessimisticRollbackRequest {
-                start_version,
-                for_update_ts,
-                keys,
-                ..Default::default()
-            };
-            commands::pessimistic_rollback(reader, &part)
-        })
-        .await
-    }
-
-    /// Checks whether an async-commit transaction has locked all of these keys: see
-    /// [`commands::check_secondary_locks`].
-    ///
-    /// # Errors
-    /// Errors of the storage.
-    pub async fn kv_check_secondary_locks(
-        &self,
-        request: CheckSecondaryLocksRequest,
-    ) -> Result<CheckSecondaryLocksResponse> {
-        if !request.keys.iter().all(|key| can_be_locked(key)) {
-            return Ok(CheckSecondaryLocksResponse::default());
-        }
-        let context = context(request.context.as_ref());
-        self.note(&[request.start_version]).await?;
-        self.execute(&context, &request.keys, |reader| {
-            commands::check_secondary_locks(reader, &request)
-        })
-        .await
-    }
-
     /// Keeps a transaction alive.
     ///
     /// # Errors
@@ -265,65 +178,5 @@ impl<S: Storage> TxnApi<S> {
             commands::resolve_lock(reader, &request, keys)
         })
         .await
-    }
-
-    /// Collects all versions that no read at or above the safe point can see, one portion at a
-    /// time.
-    ///
-    /// # Errors
-    /// `error.abort`, if the safe point is in the future or above the scheduler's. Errors of the
-    /// storage. Earlier portions stay collected.
-    pub async fn kv_gc(&self, request: GcRequest) -> Result<GcResponse> {
-        let context = context(request.context.as_ref());
-        let safe_point = TimeStamp::new(request.safe_point);
-        self.wait_for_horizon(request.safe_point).await?;
-        // First refuse older prewrites, which might no longer find their transaction's rollback
-        // record.
-        self.concurrency.raise_safe_point(safe_point)?;
-        let mut from = Some(Vec::new());
-        while let Some(start) = from {
-            let reader = self.open(&context).await?;
-            let garbage = commands::garbage(&MvccReader::new(&reader), &start, safe_point)?;
-            drop(reader);
-            let keys = &garbage.keys;
-            self.execute(&context, keys, |reader| commands::collect(reader, keys, safe_point))
-                .await?;
-            from = garbage.next;
-        }
-        Ok(GcResponse::default())
-    }
-
-    /// Removes a range of keys with all versions and locks. It ignores running transactions.
-    ///
-    /// # Errors
-    /// Errors of the storage.
-    pub async fn kv_delete_range(
-        &self,
-        request: DeleteRangeRequest,
-    ) -> Result<DeleteRangeResponse> {
-        if !request.notify_only {
-            let context = context(request.context.as_ref());
-            self.destroy(&context, &request.start_key, &request.end_key).await?;
-        }
-        Ok(DeleteRangeResponse::default())
-    }
-
-    /// Does the same as [`TxnApi::kv_delete_range`], for a store with one region.
-    ///
-    /// # Errors
-    /// Errors of the storage.
-    pub async fn unsafe_destroy_range(
-        &self,
-        request: UnsafeDestroyRangeRequest,
-    ) -> Result<UnsafeDestroyRangeResponse> {
-        let context = context(request.context.as_ref());
-        self.destroy(&context, &request.start_key, &request.end_key).await?;
-        Ok(UnsafeDestroyRangeResponse::default())
-    }
-
-    async fn destroy(&self, context: &Context, start: &[u8], end: &[u8]) -> Result<()> {
-        self.storage.write(context, commands::delete_range(start, end)).await?;
-        self.waits.released_all();
-        Ok(())
     }
 }

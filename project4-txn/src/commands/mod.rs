@@ -22,10 +22,13 @@
 //! | `get.rs` | Get, BatchGet |
 //! | `scan.rs` | Scan |
 //! | `isolation.rs` | these reads with the isolation level *read committed* |
-//! | `prewrite.rs`, `prewrite_pessimistic.rs` | Prewrite, async commit, one-phase commit |
+//! | `prewrite.rs` | Prewrite |
+//! | `prewrite/`, `prewrite_pessimistic.rs` | its extensions, such as async commit |
 //! | `commit.rs` | Commit |
-//! | `rollback.rs` | BatchRollback, Cleanup, PessimisticRollback |
-//! | `status.rs` | CheckTxnStatus, TxnHeartBeat, CheckSecondaryLocks |
+//! | `rollback.rs` | BatchRollback, Cleanup |
+//! | `rollback/pessimistic.rs` | PessimisticRollback |
+//! | `status.rs` | CheckTxnStatus, TxnHeartBeat |
+//! | `status/` | CheckSecondaryLocks, and outdated pessimistic locks |
 //! | `resolve.rs` | ResolveLock, ScanLock |
 //! | `pessimistic.rs` | PessimisticLock |
 //! | `finish.rs` | the outcome of an async-commit transaction whose client is gone |

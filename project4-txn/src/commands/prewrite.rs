@@ -1,19 +1,18 @@
 //! Phase one of a commit: lock every key and store the new value with the lock.
 //!
-//! Each key is checked separately. If any key fails its check, nothing is written. This file has
-//! the checks of optimistic transactions; `prewrite_pessimistic.rs` has those of pessimistic ones.
+//! This is `Prewrite` of the Percolator paper (figure 6). `check_optimistic` refuses a key that
+//! another transaction has locked, or has committed since this one started. `lock` then writes the
+//! lock and the value. Each key is checked separately. If any key fails its check, nothing is
+//! written.
 //!
-//! Two optimizations that avoid waiting for the second phase share this code:
+//! TiKV adds four things to the paper. They are given, and the holes do not need them:
 //!
-//! - *Async commit*: the transaction is committed as soon as all its locks are written. Its commit
-//!   timestamp is the largest `min_commit_ts` of these locks. A client that finds one of the locks
-//!   can check the others, because the primary's lock lists them.
-//! - *One-phase commit*: all keys are in this request, so the store writes commit records instead
-//!   of locks.
-//!
-//! In both cases, this store, not the oracle, chooses the timestamp. The timestamp must be above
-//! every read that the store has served. [`Concurrency`](crate::Concurrency) chooses it and passes
-//! it in as `min_commit_ts`.
+//! | file in `prewrite/` | what it adds |
+//! |---|---|
+//! | `async_commit.rs` | the transaction is committed as soon as all its locks are written |
+//! | `one_phase_commit.rs` | the store writes commit records instead of locks |
+//! | `assertions.rs` | the client claims that a key has a value, or has none |
+//! | `pessimistic.rs` | the transaction has locked its keys before the prewrite |
 
 use std::collections::BTreeMap;
 
@@ -29,6 +28,11 @@ use crate::{Error, Result, TimeStamp};
 
 /// The size of a response's errors, in bytes, after which no further keys are checked.
 const MAX_ERRORS_LEN: usize = 1 << 20;
+
+mod assertions;
+mod async_commit;
+mod one_phase_commit;
+mod pessimistic;
 
 /// The result of the checks of a key.
 pub(super) enum Checked {
@@ -53,10 +57,9 @@ pub fn prewrite(
     request: &PrewriteRequest,
     min_commit_ts: Option<TimeStamp>,
 ) -> Result<Decided<PrewriteResponse>> {
-    let constraints = request.for_update_ts_constraints.iter();
     let mut work = Prewriting {
         request,
-        taken_at: constraints.map(|c| (c.index as usize, c.expected_for_update_ts)).collect(),
+        taken_at: pessimistic::expected_locks(request),
         start_ts: request.start_version.into(),
         min_commit_ts,
         txn: MvccTxn::new(request.start_version.into()),
@@ -104,27 +107,16 @@ struct Prewriting<'q> {
 impl Prewriting<'_> {
     fn mutation(&mut self, reader: &MvccReader, at: usize, mutation: &Mutation) -> Result<()> {
         let key = &mutation.key[..];
-        let action = self.request.pessimistic_actions.get(at).copied().unwrap_or_default();
-        let optimistic = self.request.for_update_ts == 0
-            || action == i32::from(PessimisticAction::DoConstraintCheck);
-        let checked = if optimistic {
-            match check_optimistic(reader, self.request, key)? {
-                // A pessimistic lock has no value yet, so this is not a retry. The lock must be
-                // replaced.
-                Checked::Locked(own) if own.kind == LockKind::Pessimistic => {
-                    check_held(reader, self.request, key, own)?
-                }
-                checked => checked,
-            }
+        let checked = if self.is_optimistic(at) {
+            let checked = check_optimistic(reader, self.request, key)?;
+            self.check_own_pessimistic_lock(reader, key, checked)?
         } else {
             check_pessimistic(reader, self.request, at, key, self.taken_at.get(&at).copied())?
         };
         let own = match checked {
             Checked::Free(own) => own,
             Checked::Locked(lock) => {
-                let promised =
-                    if lock.use_async_commit { lock.min_commit_ts } else { TimeStamp::ZERO };
-                self.promised.push(promised);
+                self.promised.push(async_commit::promise_of(&lock));
                 return Ok(());
             }
             Checked::Committed(commit_ts) => {
@@ -189,44 +181,21 @@ impl Prewriting<'_> {
     /// Writes a lock, with the promises of an async commit if this is one. A one-phase commit keeps
     /// the lock for `finish` instead. `had_lock` says whether the transaction has locked the key
     /// before.
-    fn store_lock(&mut self, key: &[u8], mut lock: Lock, had_lock: bool) {
-        let request = self.request;
-        let Some(promised) = self.min_commit_ts else { return self.txn.put_lock(key, &lock) };
-        lock.min_commit_ts = lock.min_commit_ts.max(promised);
-        self.promised.push(lock.min_commit_ts);
-        if request.try_one_pc {
-            self.commits.push((key.to_vec(), lock, had_lock));
-            return;
+    fn store_lock(&mut self, key: &[u8], lock: Lock, had_lock: bool) {
+        match self.min_commit_ts {
+            None => self.txn.put_lock(key, &lock),
+            Some(promised) => self.store_with_promise(key, lock, had_lock, promised),
         }
-        lock.use_async_commit = true;
-        if key == &request.primary_lock[..] {
-            lock.secondaries = request.secondaries.iter().map(|key| key.to_vec()).collect();
-        }
-        self.txn.put_lock(key, &lock);
     }
 
     /// Adds the commit timestamp to the response. Zero tells the client to commit in two phases, at
     /// a new timestamp. So a retry must repeat the timestamp of the locks or commits that it finds,
     /// even if the store can promise no new one. A reader may already have committed keys there.
     fn finish(mut self, mut response: PrewriteResponse) -> Decided<PrewriteResponse> {
-        let highest = self.promised.iter().max().copied().unwrap_or_default();
         if self.request.try_one_pc {
-            for (key, lock, had_lock) in self.commits {
-                let kind =
-                    WriteKind::of_lock(lock.kind).expect("a mutation has something to commit");
-                let mut write = Write::new(kind, self.start_ts, lock.short_value);
-                write.has_overlapped_rollback = lock.rollback_ts.contains(&highest);
-                self.txn.put_write(&key, highest, &write);
-                if had_lock {
-                    self.txn.unlock(&key);
-                }
-            }
-            // A request without locks (only CheckNotExists) commits, too. A retry returns the
-            // timestamp of the commit that has already happened.
-            let chosen = if self.promised.is_empty() { self.min_commit_ts } else { Some(highest) };
-            response.one_pc_commit_ts = chosen.unwrap_or_default().get();
-        } else if self.request.use_async_commit && !self.promised.contains(&TimeStamp::ZERO) {
-            response.min_commit_ts = highest.max(self.start_ts.next()).get();
+            response.one_pc_commit_ts = self.commit_in_one_phase().get();
+        } else if self.request.use_async_commit {
+            response.min_commit_ts = self.async_commit_ts().get();
         }
         Decided::new(self.txn.into_modifies(), response)
     }
@@ -288,45 +257,18 @@ fn check_optimistic(reader: &MvccReader, request: &PrewriteRequest, key: &[u8]) 
 /// Returns the keys of the request whose existence is checked. If the prewrite succeeds, the client
 /// knows whether they have values, as if it had read them at the transaction's timestamp.
 pub fn keys_read(request: &PrewriteRequest) -> impl Iterator<Item = &[u8]> {
-    let checked =
-        move |mutation: &&Mutation| must_be_absent(mutation) || asserts(request, mutation);
+    let checked = move |mutation: &&Mutation| assertions::has_claim(request, mutation);
     request.mutations.iter().filter(checked).map(|mutation| &mutation.key[..])
 }
 
-fn must_be_absent(mutation: &Mutation) -> bool {
-    matches!(mutation.op(), Op::Insert | Op::CheckNotExists)
-}
-
-fn asserts(request: &PrewriteRequest, mutation: &Mutation) -> bool {
-    request.assertion_level() != AssertionLevel::Off && mutation.assertion() != Assertion::None
-}
-
-/// Checks the key's current value against the mutation. `Insert` and `CheckNotExists` require that
-/// the key has no value. The client's assertion is checked only if the request enables assertions.
+/// Checks the mutation's claim that its key has a value or has none, if it makes such a claim.
 fn check_existence(
     reader: &MvccReader,
     request: &PrewriteRequest,
     mutation: &Mutation,
 ) -> Result<()> {
-    let (must_be_absent, asserts) = (must_be_absent(mutation), asserts(request, mutation));
-    if !must_be_absent && !asserts {
-        return Ok(());
-    }
-    let change = reader.seek_change(&mutation.key, TimeStamp::MAX)?;
-    let present = change.as_ref().is_some_and(|(_, write)| write.kind == WriteKind::Put);
-    if must_be_absent && present {
-        return Err(errors::already_exists(&mutation.key).into());
-    }
-    let wrong = match mutation.assertion() {
-        Assertion::Exist => !present,
-        Assertion::NotExist => present,
-        Assertion::None => false,
-    };
-    if asserts && wrong {
-        let start_ts = request.start_version.into();
-        let assertion = mutation.assertion();
-        let failed = errors::assertion_failed(&mutation.key, start_ts, assertion, change.as_ref());
-        return Err(failed.into());
+    if assertions::has_claim(request, mutation) {
+        assertions::check_claim(reader, request, mutation)?;
     }
     Ok(())
 }

@@ -20,6 +20,12 @@ use crate::{Result, TimeStamp};
 /// failure to its user. A server also protects older transactions: see `api/status.rs`.
 pub const GRACE_MS: u64 = 3_000;
 
+mod async_commit;
+mod pessimistic;
+
+pub use async_commit::check_secondary_locks;
+pub use pessimistic::remove_outdated_lock;
+
 /// Returns the status of the transaction `lock_ts` at its primary, `primary_key`. If the
 /// transaction is dead, this rolls it back first, so the answer stays true.
 ///
@@ -150,35 +156,6 @@ fn push(lock: &mut Lock, caller: TimeStamp) -> bool {
     pushed
 }
 
-/// Returns the changes that remove an outdated pessimistic lock from `primary_key`, or `None` if
-/// there is no such lock. Call this before [`check_txn_status`].
-///
-/// A pessimistic transaction can change its primary until it prewrites. If the caller has found a
-/// *prewritten* lock that names `primary_key`, this key is the final primary. A pessimistic lock
-/// with another primary is then a leftover, and says nothing about the transaction.
-///
-/// # Errors
-/// Errors of the storage.
-pub fn remove_outdated_lock(
-    reader: &MvccReader,
-    request: &CheckTxnStatusRequest,
-) -> Result<Option<Vec<Modify>>> {
-    if !request.verify_is_primary || request.resolving_pessimistic_lock {
-        return Ok(None);
-    }
-    let key = &request.primary_key[..];
-    let outdated = reader.load_lock(key)?.filter(|lock| {
-        lock.start_ts.get() == request.lock_ts
-            && lock.kind == LockKind::Pessimistic
-            && lock.primary != key
-    });
-    Ok(outdated.map(|lock| {
-        let mut txn = MvccTxn::new(lock.start_ts);
-        txn.unlock(key);
-        txn.into_modifies()
-    }))
-}
-
 /// Sets the action to `MinCommitTsPushed` if the caller may ignore the locks of this live
 /// transaction, even if an earlier call did the push.
 ///
@@ -241,43 +218,5 @@ pub fn txn_heart_beat(
         txn.put_lock(key, &lock);
     }
     let response = TxnHeartBeatResponse { lock_ttl: lock.ttl, ..Default::default() };
-    Ok(Decided::new(txn.into_modifies(), response))
-}
-
-/// Checks whether an async-commit transaction has locked all of these keys. If a key is neither
-/// locked nor committed, this call rolls it back first, so the answer stays true.
-///
-/// # Errors
-/// Errors of the storage.
-pub fn check_secondary_locks(
-    reader: &MvccReader,
-    request: &CheckSecondaryLocksRequest,
-) -> Result<Decided<CheckSecondaryLocksResponse>> {
-    let start_ts = TimeStamp::new(request.start_version);
-    let mut txn = MvccTxn::new(start_ts);
-    let (mut response, mut len) = (CheckSecondaryLocksResponse::default(), AnswerLen::default());
-    for key in &request.keys {
-        let lock = reader.load_lock(key)?;
-        match lock {
-            Some(lock) if lock.start_ts == start_ts && lock.kind != LockKind::Pessimistic => {
-                let info = lock.to_info(key);
-                len.add(&info)?;
-                response.locks.push(info);
-                continue;
-            }
-            Some(lock) if lock.start_ts == start_ts => {
-                remove_lock(&mut txn, key, &lock);
-                put_rollback(reader, &mut txn, key, true, None)?;
-            }
-            other => match reader.find_record(key, start_ts)? {
-                Record::Committed { commit_ts, .. } => response.commit_ts = commit_ts.get(),
-                Record::RolledBack => {}
-                Record::None => put_rollback(reader, &mut txn, key, true, other)?,
-            },
-        }
-        // A single key without a lock decides the whole transaction.
-        response.locks.clear();
-        break;
-    }
     Ok(Decided::new(txn.into_modifies(), response))
 }

@@ -1,5 +1,8 @@
 //! A view of a storage without the rollbacks of other transactions. Reads ignore all rollbacks, and
 //! a prewrite looks only for its own. So their commands give the same answers in this view.
+//!
+//! The view has a second job: it refuses the writes of its call that a full disk has no room for.
+//! Only here is the command's batch known, and not yet written. `server/shortage.rs` has the rules.
 
 use std::sync::Arc;
 
@@ -16,7 +19,8 @@ use crate::server::shortage::Refusal;
 /// The number of rollbacks that a cursor steps over before it adds or extends a run.
 pub(super) const LONG_RUN: usize = 32;
 
-/// A storage whose cursors over the records of one key skip rollbacks.
+/// A storage whose cursors over the records of one key skip rollbacks. It also refuses writes
+/// while the disk is short of space.
 pub(in crate::server) struct SkipRollbacks<S> {
     pub(in crate::server) storage: Arc<S>,
     /// The tracker of `storage`. Without one, cursors step over every rollback.

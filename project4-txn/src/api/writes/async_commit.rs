@@ -1,0 +1,87 @@
+//! The handlers of async commit and one-phase commit, in which this store chooses the commit
+//! timestamp.
+//!
+//! The timestamp must be above every read that the store has served. And until the prewrite is in
+//! the storage, no later read may miss it. So the handler takes memory locks together with the
+//! timestamp, and keeps them if the outcome of the write is unknown.
+
+use proto::kvrpcpb::{
+    CheckSecondaryLocksRequest, CheckSecondaryLocksResponse, Context, PrewriteRequest,
+    PrewriteResponse,
+};
+use standalone::Storage;
+
+use crate::api::checks::can_be_locked;
+use crate::api::{TxnApi, context, is_indefinite};
+use crate::commands::{self, Decided};
+use crate::mvcc::{Lock, LockKind};
+use crate::{Result, TimeStamp};
+
+impl<S: Storage> TxnApi<S> {
+    /// Prewrites keys with a commit timestamp that this store chooses: see
+    /// [`concurrency`](crate::concurrency).
+    pub(super) async fn prewrite_and_promise(
+        &self,
+        context: &Context,
+        request: &PrewriteRequest,
+    ) -> Result<PrewriteResponse> {
+        let keys = || request.mutations.iter().map(|mutation| &mutation.key[..]);
+        loop {
+            self.wait_until_synced(context.region_id).await?;
+            let mut promised = None;
+            let result = self
+                .execute(context, keys(), |reader| {
+                    // Check again now that the reader has a term: the leader may have changed
+                    // during the wait.
+                    if !self.concurrency.is_synced(context.region_id) {
+                        return Ok(Decided::only(None));
+                    }
+                    self.read_in_prewrite(request)?;
+                    let start_ts = TimeStamp::new(request.start_version);
+                    let (primary, ttl) = (&request.primary_lock, request.lock_ttl);
+                    let lock = Lock::new(LockKind::Put, primary, start_ts, ttl);
+                    let floor = request
+                        .start_version
+                        .max(request.for_update_ts)
+                        .saturating_add(1)
+                        .max(request.min_commit_ts);
+                    let locks = self.concurrency.promise(floor.into(), lock, keys());
+                    let chosen = locks.min_commit_ts();
+                    promised = Some(locks);
+                    // Above the client's limit, the transaction continues as an ordinary one.
+                    let allowed =
+                        request.max_commit_ts == 0 || chosen.get() <= request.max_commit_ts;
+                    let decided = commands::prewrite(reader, request, allowed.then_some(chosen))?;
+                    Ok(Decided::new(decided.modifies, Some(decided.response)))
+                })
+                .await;
+            match (&result, promised) {
+                (Err(error), Some(locks)) if is_indefinite(error) => locks.keep(),
+                _ => {}
+            }
+            if let Some(response) = result? {
+                return Ok(response);
+            }
+        }
+    }
+
+    /// Checks whether an async-commit transaction has locked all of these keys: see
+    /// [`commands::check_secondary_locks`].
+    ///
+    /// # Errors
+    /// Errors of the storage.
+    pub async fn kv_check_secondary_locks(
+        &self,
+        request: CheckSecondaryLocksRequest,
+    ) -> Result<CheckSecondaryLocksResponse> {
+        if !request.keys.iter().all(|key| can_be_locked(key)) {
+            return Ok(CheckSecondaryLocksResponse::default());
+        }
+        let context = context(request.context.as_ref());
+        self.note(&[request.start_version]).await?;
+        self.execute(&context, &request.keys, |reader| {
+            commands::check_secondary_locks(reader, &request)
+        })
+        .await
+    }
+}
