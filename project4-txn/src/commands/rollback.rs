@@ -118,11 +118,9 @@ pub fn cleanup(reader: &MvccReader, request: &CleanupRequest) -> Result<Decided<
     let now = TimeStamp::new(request.current_ts);
     if let Some(lock) = reader.load_lock(key)?
         && lock.start_ts == start_ts
+        && cleanup_must_wait(&lock, now)
     {
-        let alive = !now.is_zero() && !lock.is_expired(now);
-        if alive || lock.use_async_commit {
-            return Err(errors::locked(key, &lock).into());
-        }
+        return Err(errors::locked(key, &lock).into());
     }
     if let Record::Committed { commit_ts, .. } = reader.find_record(key, start_ts)? {
         let commit_version = commit_ts.get();
@@ -136,3 +134,9 @@ pub fn cleanup(reader: &MvccReader, request: &CleanupRequest) -> Result<Decided<
 mod pessimistic;
 
 pub use pessimistic::pessimistic_rollback;
+
+/// Returns true if the lock's transaction may still commit, or may be committed already.
+fn cleanup_must_wait(lock: &Lock, now: TimeStamp) -> bool {
+    let alive = !now.is_zero() && !lock.is_expired(now);
+    alive || lock.use_async_commit
+}

@@ -156,24 +156,6 @@ fn push(lock: &mut Lock, caller: TimeStamp) -> bool {
     pushed
 }
 
-/// Sets the action to `MinCommitTsPushed` if the caller may ignore the locks of this live
-/// transaction, even if an earlier call did the push.
-///
-/// The caller may ignore them if the transaction can only commit after the caller's timestamp. A
-/// caller at [`TimeStamp::MAX`] reads the newest committed version of one key, and this transaction
-/// is not committed. Neither rule applies to an async-commit transaction, which may be committed
-/// although it still has its locks. With `force_sync_commit`, it counts as an ordinary one.
-pub fn let_reader_pass(request: &CheckTxnStatusRequest, status: &mut CheckTxnStatusResponse) {
-    let Some(lock) = &status.lock_info else { return };
-    let &CheckTxnStatusRequest { caller_start_ts, force_sync_commit, .. } = request;
-    let caller = TimeStamp::new(caller_start_ts);
-    let is_later = !caller.is_zero() && lock.min_commit_ts > caller.get();
-    let is_decided_here = !lock.use_async_commit || force_sync_commit;
-    if is_decided_here && (is_later || caller == TimeStamp::MAX) {
-        status.set_action(Action::MinCommitTsPushed);
-    }
-}
-
 /// Returns true if the transaction has neither a lock nor a record at its primary.
 ///
 /// # Errors
@@ -219,4 +201,22 @@ pub fn txn_heart_beat(
     }
     let response = TxnHeartBeatResponse { lock_ttl: lock.ttl, ..Default::default() };
     Ok(Decided::new(txn.into_modifies(), response))
+}
+
+/// Sets the action to `MinCommitTsPushed` if the caller may ignore the locks of this live
+/// transaction, even if an earlier call did the push.
+///
+/// The caller may ignore them if the transaction can only commit after the caller's timestamp. A
+/// caller at [`TimeStamp::MAX`] reads the newest committed version of one key, and this transaction
+/// is not committed. Neither rule applies to an async-commit transaction, which may be committed
+/// although it still has its locks. With `force_sync_commit`, it counts as an ordinary one.
+pub fn let_reader_pass(request: &CheckTxnStatusRequest, status: &mut CheckTxnStatusResponse) {
+    let Some(lock) = &status.lock_info else { return };
+    let &CheckTxnStatusRequest { caller_start_ts, force_sync_commit, .. } = request;
+    let caller = TimeStamp::new(caller_start_ts);
+    let is_later = !caller.is_zero() && lock.min_commit_ts > caller.get();
+    let is_decided_here = !lock.use_async_commit || force_sync_commit;
+    if is_decided_here && (is_later || caller == TimeStamp::MAX) {
+        status.set_action(Action::MinCommitTsPushed);
+    }
 }
