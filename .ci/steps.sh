@@ -78,7 +78,11 @@ lint.javascript() { # The tools find their packages only beside the sources, so 
     cp project4-txn/src/bin/tinykv/dashboard/page/readback.js "$logs/js/dashboard-readback.js"
     cp .ci/eslint.config.mjs "$logs/js"
     cd "$logs/js" || return
-    npm install --silent --no-audit --no-fund --prefix . "eslint@$ESLINT" "@eslint/js@$ESLINT" "typescript@$TYPESCRIPT"
+    npm install --silent --no-audit --no-fund --prefix . \
+        "eslint@$ESLINT" "@eslint/js@$ESLINT" "prettier@$PRETTIER" "typescript@$TYPESCRIPT"
+    # The dashboard's file keeps the style of the files beside it.
+    npx prettier --print-width 100 --check '*.{js,css}' '!dashboard-readback.js' ||
+        fail "run: npx prettier@$PRETTIER --print-width 100 --write grader/viewer/play/*.{js,css}"
     npx eslint --max-warnings 0 .
     npx tsc --allowJs --checkJs --noEmit --strict --target es2023 --module es2022 ./*.js
 }

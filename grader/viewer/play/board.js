@@ -1,76 +1,115 @@
-// The board: the picture of a game, and the menu of the thing that is selected.
+// The board: the picture of a game, in which the reader selects things and makes moves.
+//
+// `BoardView` lays out the picture of each game, and the files beside it draw the parts:
+//
+//   Raft           ring.js, logs.js
+//   a cluster      cluster.js
+//   transactions   timeline.js
+//
+// Whatever the reader can select is a *thing*: a button that opens a menu with the moves that
+// concern it. The board knows no rules. The game lists the moves, and the board passes the text of
+// the chosen one to its owner, who draws the next state.
+//
+// Each state is drawn from scratch, so no old element can disagree with it. The cost is that the
+// browser forgets the focus and the scrolling, which `draw` therefore restores.
 
 import { drawCluster } from "./cluster.js";
 import { make, span } from "./dom.js";
 import { drawLogs, drawRequests } from "./logs.js";
+import { drawMoveButton, showMenu } from "./menu.js";
 import { drawRing } from "./ring.js";
 import { drawClients, drawFamilies, drawTimeline } from "./timeline.js";
-/** @import { Board, Offer, Choice, Played, Thing } from "./types.js" */
-
-/** @param {Offer} offer */
-function moveButton({ text, label }) {
-  return make("button", { value: text, title: text }, label);
-}
+/** @import { Board, Choice, Offer, Thing } from "./types.js" */
+/** @import { ClusterPicture, RaftPicture, TxnPicture } from "./types.js" */
 
 /**
- * Returns the manual's words for a move.
- * @param {string} move
- * @param {Board["help"]} help
+ * The boxes that each game fills.
+ * @typedef {object} Layout
+ * @property {HTMLElement} main
+ * @property {HTMLElement} side Beside the main box, or below it.
+ * @property {HTMLElement} general The moves that belong to no thing. Each game gives it a place.
  */
-function meaningOf(move, help) {
-  const words = move.split(" ");
-  const forms = help.map(([form, meaning]) => ({ form: form.split(" "), meaning }));
-  const fitting = forms.filter(({ form }) => form.slice(0, 2).every((word, at) => /[A-Z]/.test(word) || word === words[at]));
-  return (fitting.find(({ form }) => form.length === words.length) ?? fitting.find(({ form }) => form.length > words.length))?.meaning ?? "";
-}
 
-/**
- * Says what the last move did, and which promise it has broken.
- * @param {Played} played
- */
-export function drawCaption({ steps, board, stop, broken, harm, printed = [] }) {
-  const [first, ...rest] = stop?.cause === "wrong" ? [] : (board.picture?.caption ?? []);
-  const line = steps.findLast(({ said, text }) => said !== "" && text !== "show")?.line;
-  const parts = first ? [make("p", {}, make("b", {}, first), " ", rest.join(" "))] : [];
-  const alarm = (/** @type {string} */ title, /** @type {string} */ text) => make("p", { className: "alarm" }, make("b", {}, title), text);
-  const rule = broken.find((one) => one.line === line);
-  if (harm && harm.line === line) parts.push(alarm("⚠ Harm: ", `${harm.what}.`));
-  else if (rule) parts.push(alarm("⚠ ", `${rule.what.replace(/^a|^t/, (letter) => letter.toUpperCase())}.`));
-  if (stop) parts.push(alarm(stop.line > 0 ? `⚠ Line ${stop.line}: ` : "⚠ ", stop.what));
-  return [...parts, ...[...(stop?.facts ?? []), ...printed].map((fact) => make("code", {}, fact))];
-}
+/** A scroll position beyond any content, which the browser reduces to the end. */
+const SCROLL_END = 1e6;
+
+/** How far each arrow key moves the focus among the buttons. */
+const ARROW_STEPS = new Map([
+  ["ArrowLeft", -1],
+  ["ArrowUp", -1],
+  ["ArrowRight", 1],
+  ["ArrowDown", 1],
+]);
 
 export class BoardView {
   root = make("div", { className: "board" });
-  /** @type {Board | null} */
+
+  /** @type {Board | null} The state that is drawn. */
   board = null;
-  /** @type {HTMLElement | null} */
+
+  /** The size of the board when that state was drawn. */
+  drawnSize = "";
+
+  /** @type {HTMLElement | null} The open menu. */
   menu = null;
+
   /** The key of the thing that was selected last. */
   selected = "";
+
   /** @type {Offer[]} Moves that the page adds to those of the game. */
   extras = [];
+
+  /** If this is false, menus only describe their things. */
   canMove = false;
+
+  /** If this is true, the column families replace the timeline of the transactions. */
   showsFamilies = false;
+
+  /** True while a finger or a mouse button is down on the board. */
   isPressed = false;
 
-  /** @param {(move: string) => void} [onMove] */
+  /** @param {(move: string) => void} [onMove] Is called with the text of each chosen move. */
   constructor(onMove) {
     this.root.onclick = ({ target }) => {
       if (!(target instanceof Element)) return;
-      const button = target.closest("button");
-      if (!target.closest(".thing, .menu details")) this.close();
-      if (button?.value) onMove?.(button.value);
+      const move = target.closest("button")?.value;
+      // A thing opens and closes its own menu, and the explanations unfold inside an open one.
+      if (!target.closest(".thing, .menu details")) this.closeMenu();
+      if (move) onMove?.(move);
     };
     this.root.onkeydown = (event) => this.onKey(event);
-    this.root.onpointerdown = () => (this.isPressed = true);
-    for (const end of ["pointerup", "pointercancel"]) addEventListener(end, () => (this.isPressed = false));
-    let size = "";
-    new ResizeObserver(() => {
-      const old = size;
-      size = `${this.root.clientWidth} ${this.root.clientHeight}`;
-      if (old !== size && this.drawnSize !== size) this.draw(this.board, false);
-    }).observe(this.root);
+    this.watchPointer();
+    this.watchSize();
+  }
+
+  watchPointer() {
+    this.root.onpointerdown = () => {
+      this.isPressed = true;
+    };
+    // The window listens, because a press may end outside the board.
+    const release = () => {
+      this.isPressed = false;
+    };
+    addEventListener("pointerup", release);
+    addEventListener("pointercancel", release);
+  }
+
+  /** Draws the state again when the size changes, because the pictures are laid out in pixels. */
+  watchSize() {
+    let observedSize = "";
+    const observer = new ResizeObserver(() => {
+      const size = this.size();
+      const hasChanged = size !== observedSize;
+      observedSize = size;
+      // A longer caption also changes the size. Drawing its state twice would end the animations.
+      if (hasChanged && size !== this.drawnSize) this.draw(this.board, false);
+    });
+    observer.observe(this.root);
+  }
+
+  /** Returns the width and the height, as a text that is easy to compare. */
+  size() {
+    return `${this.root.clientWidth} ${this.root.clientHeight}`;
   }
 
   /** Returns true while a new picture would take a button from under the reader's finger. */
@@ -79,109 +118,192 @@ export class BoardView {
   }
 
   /**
+   * Replaces the picture, and with it any open menu.
    * @param {Board | null} board
    * @param {boolean} isNext True if this state follows the last one by one move.
    */
   draw(board, isNext) {
-    const [earlier, focused] = [this.board?.picture, this.root.contains(document.activeElement) ? document.activeElement : null];
-    const key = focused instanceof HTMLElement ? (focused.dataset.key ?? this.selected) : "";
-    const scrolled = this.root.querySelector(".store")?.scrollLeft ?? 0;
-    [this.board, this.menu] = [board, null];
-    this.drawnSize = `${this.root.clientWidth} ${this.root.clientHeight}`;
-    const picture = board?.picture;
-    if (!picture) return this.root.replaceChildren();
+    const earlier = isNext ? this.board?.picture : null;
+    const focusedKey = this.focusedKey();
+    const scrollLeft = this.root.querySelector(".store")?.scrollLeft ?? 0;
+    this.board = board;
+    this.menu = null;
+    this.drawnSize = this.size();
 
-    /** @type {Thing} */
-    const thing = (key, className, choices, ...children) => {
-      const made = make("button", { className: `thing ${className}`, title: choices[0].text, ariaExpanded: "false" }, ...children);
-      const offered = choices.map((choice) => ({ ...choice, moves: this.canMove ? choice.moves : [] }));
-      Object.assign(made.dataset, { key, moves: JSON.stringify(offered.flatMap(({ moves }) => moves.map(({ text }) => text))) });
-      made.onclick = () => (made.ariaExpanded === "true" ? this.close() : this.open(made, offered));
-      return made;
-    };
-    const general = make("div", { className: "buttons general" }, ...(this.canMove ? [...picture.moves, ...this.extras].map(moveButton) : []));
-    const [main, side] = [make("div", { className: "main" }), make("div", { className: "beside" })];
-    this.root.replaceChildren(make("div", { className: `parts ${picture.game}` }, main, side));
-    if (picture.game === "raft") {
-      const ring = make("div", { className: "ring" });
-      if (this.canMove && general.children.length === 0) general.append(span("legend", "Select a node or a link."));
-      main.append(ring, general);
-      side.append(...drawLogs(picture.nodes, side.clientWidth, picture.requests.length > 0), drawRequests(picture.requests, thing));
-      drawRing(ring, picture, thing, isNext && earlier?.game === "raft" ? earlier : null);
-    } else if (picture.game === "cluster") {
-      main.append(...drawCluster(picture, thing, main.clientWidth));
-      side.append(general);
-      main.querySelector(".store")?.scrollTo(scrolled, 0);
-    } else {
-      const turn = general.appendChild(make("button", { className: "turn" }, this.showsFamilies ? "show the timeline" : "show the column families"));
-      turn.dataset.key = "turn";
-      turn.onclick = () => {
-        this.showsFamilies = !this.showsFamilies;
-        this.draw(board, false);
-      };
-      main.append(...(this.showsFamilies ? drawFamilies(board.panels) : drawTimeline(picture)));
-      side.append(drawClients(picture.clients, thing), general);
-      main.querySelector(".store")?.scrollTo(1e6, 0);
+    const picture = board?.picture;
+    if (!picture) {
+      this.root.replaceChildren();
+      return;
     }
-    if (picture.game === "raft") side.querySelector(".clients")?.scrollTo(0, 1e6);
-    // The keyboard keeps its place, although its button is gone.
-    const buttons = [...this.root.querySelectorAll("button")];
-    const like = (/** @type {string} */ start) => buttons.find((button) => button.dataset.key?.startsWith(start));
-    if (focused) (buttons.find((button) => button.dataset.key === key) ?? like(key.split(" ")[0]) ?? buttons[0])?.focus({ preventScroll: true });
+    const layout = this.drawLayout(picture);
+    switch (picture.game) {
+      case "raft":
+        this.fillRaft(layout, picture, earlier?.game === "raft" ? earlier : null);
+        break;
+      case "cluster":
+        this.fillCluster(layout, picture, scrollLeft);
+        break;
+      case "transactions":
+        this.fillTransactions(layout, picture, board);
+        break;
+    }
+    if (focusedKey !== null) this.restoreFocus(focusedKey);
   }
 
   /**
-   * @param {HTMLButtonElement} anchor
+   * Puts the empty boxes on the page first, so that the games can measure them.
+   * @param {RaftPicture | ClusterPicture | TxnPicture} picture
+   * @returns {Layout}
+   */
+  drawLayout({ game, moves }) {
+    const offers = this.canMove ? [...moves, ...this.extras] : [];
+    const general = make("div", { className: "buttons general" }, ...offers.map(drawMoveButton));
+    const main = make("div", { className: "main" });
+    const side = make("div", { className: "beside" });
+    this.root.replaceChildren(make("div", { className: `parts ${game}` }, main, side));
+    return { main, side, general };
+  }
+
+  /**
+   * @param {Layout} layout
+   * @param {RaftPicture} picture
+   * @param {RaftPicture | null} earlier The picture before this move, if messages should travel.
+   */
+  fillRaft({ main, side, general }, picture, earlier) {
+    if (this.canMove && general.children.length === 0) {
+      general.append(span("legend", "Select a node or a link."));
+    }
+    const ring = make("div", { className: "ring" });
+    main.append(ring, general);
+
+    const hasRequests = picture.requests.length > 0;
+    const logs = drawLogs(picture.nodes, side.clientWidth, hasRequests);
+    const requests = drawRequests(picture.requests, this.drawThing);
+    side.append(...logs, requests);
+
+    // The ring comes last, because it gets the room that the other parts leave.
+    drawRing(ring, picture, this.drawThing, earlier);
+    // The newest request is at the bottom.
+    requests.scrollTo(0, SCROLL_END);
+  }
+
+  /**
+   * @param {Layout} layout
+   * @param {ClusterPicture} picture
+   * @param {number} scrollLeft How far the reader had scrolled through the regions.
+   */
+  fillCluster({ main, side, general }, picture, scrollLeft) {
+    main.append(...drawCluster(picture, this.drawThing, main.clientWidth));
+    side.append(general);
+    main.querySelector(".store")?.scrollTo(scrollLeft, 0);
+  }
+
+  /**
+   * @param {Layout} layout
+   * @param {TxnPicture} picture
+   * @param {Board} board
+   */
+  fillTransactions({ main, side, general }, picture, board) {
+    const label = this.showsFamilies ? "show the timeline" : "show the column families";
+    const toggle = make("button", { className: "turn" }, label);
+    toggle.dataset.key = "turn";
+    toggle.onclick = () => {
+      this.showsFamilies = !this.showsFamilies;
+      this.draw(board, false);
+    };
+    general.append(toggle);
+
+    const store = this.showsFamilies ? drawFamilies(board.panels) : drawTimeline(picture);
+    main.append(...store);
+    side.append(drawClients(picture.clients, this.drawThing), general);
+    // The newest timestamp is on the right.
+    main.querySelector(".store")?.scrollTo(SCROLL_END, 0);
+  }
+
+  /**
+   * This is an arrow function, because it is passed to the functions that draw the parts.
+   * @type {Thing}
+   */
+  drawThing = (key, className, choices, ...children) => {
+    const offered = this.canMove ? choices : choices.map((choice) => ({ ...choice, moves: [] }));
+    const title = choices[0].text;
+    const properties = { className: `thing ${className}`, title, ariaExpanded: "false" };
+    const thing = make("button", properties, ...children);
+    thing.dataset.key = key;
+
+    // The browser tests read this list to find the thing that offers a move.
+    const offers = offered.flatMap(({ moves }) => moves);
+    thing.dataset.moves = JSON.stringify(offers.map(({ text }) => text));
+
+    thing.onclick = () => {
+      if (thing.ariaExpanded === "true") this.closeMenu();
+      else this.openMenu(thing, offered);
+    };
+    return thing;
+  };
+
+  /** Returns the key of the thing that has the focus, or null if the focus is outside the board. */
+  focusedKey() {
+    const focused = document.activeElement;
+    if (!(focused instanceof HTMLElement) || !this.root.contains(focused)) return null;
+    // The buttons of a menu have no key, so they stand for the menu's thing.
+    return focused.dataset.key ?? this.selected;
+  }
+
+  /**
+   * Focuses the thing with this key. If it is gone, like a delivered message, the focus goes to
+   * another thing of its kind, so that the keyboard keeps its place.
+   * @param {string} key
+   */
+  restoreFocus(key) {
+    const buttons = [...this.root.querySelectorAll("button")];
+    const [kind] = key.split(" ");
+    const same = buttons.find((button) => button.dataset.key === key);
+    const similar = buttons.find((button) => button.dataset.key?.startsWith(kind));
+    const successor = same ?? similar ?? buttons[0];
+    successor?.focus({ preventScroll: true });
+  }
+
+  /**
+   * @param {HTMLButtonElement} thing
    * @param {Choice[]} choices
    */
-  open(anchor, choices) {
-    this.close();
-    const lines = choices.map(({ text, code, picture, moves }) => {
-      const buttons = make("div", { className: "buttons" }, ...moves.map(moveButton));
-      return make("div", {}, make("p", {}, text, code ? make("code", {}, code) : ""), picture?.() ?? "", buttons);
-    });
-    const meanings = new Map(choices[0].moves.map(({ text, label }) => [meaningOf(text, this.board?.help ?? []), label]));
-    const words = [...meanings].map(([meaning, label]) => make("p", {}, make("b", {}, `${label}: `), meaning));
-    const help = make("details", { hidden: words.length === 0 }, make("summary", {}, "What do these do?"), ...words);
-    const menu = this.root.appendChild(make("div", { className: "menu", role: "group", ariaLabel: "moves", tabIndex: -1 }, ...lines, help));
-    help.ontoggle = () => this.place(menu, anchor);
-    this.place(menu, anchor);
-    [this.menu, this.selected, anchor.ariaExpanded] = [menu, anchor.dataset.key ?? "", "true"];
-    (menu.querySelector("button") ?? menu).focus({ preventScroll: true });
+  openMenu(thing, choices) {
+    this.closeMenu();
+    this.menu = showMenu(this.root, thing, choices, this.board?.help ?? []);
+    this.selected = thing.dataset.key ?? "";
+    thing.ariaExpanded = "true";
+    // A menu without moves takes the focus itself, so that Escape still reaches the board.
+    const first = this.menu.querySelector("button") ?? this.menu;
+    first.focus({ preventScroll: true });
   }
 
-  /**
-   * Puts a menu below its thing, or above it.
-   * @param {HTMLElement} menu
-   * @param {HTMLElement} anchor
-   */
-  place(menu, anchor) {
-    const [all, own] = [this.root.getBoundingClientRect(), anchor.getBoundingClientRect()];
-    const [x, y] = [own.left + own.width / 2 - all.left, own.top + own.height / 2 - all.top];
-    const gap = anchor.matches(".link") ? 14 : own.height / 2 + 4;
-    const top = y + gap + menu.offsetHeight <= all.height ? y + gap : Math.max(0, y - gap - menu.offsetHeight);
-    const left = Math.max(0, Math.min(x - menu.offsetWidth / 2, all.width - menu.offsetWidth));
-    Object.assign(menu.style, { left: `${left}px`, top: `${top}px` });
-  }
-
-  close() {
-    const anchor = this.root.querySelector("[aria-expanded=true]");
-    if (anchor instanceof HTMLElement) {
-      anchor.ariaExpanded = "false";
-      if (this.menu?.contains(document.activeElement)) anchor.focus({ preventScroll: true });
+  /** Closes the menu, if one is open. If it had the focus, its thing gets the focus back. */
+  closeMenu() {
+    const thing = this.root.querySelector("[aria-expanded=true]");
+    if (thing instanceof HTMLElement) {
+      thing.ariaExpanded = "false";
+      if (this.menu?.contains(document.activeElement)) thing.focus({ preventScroll: true });
     }
     this.menu?.remove();
     this.menu = null;
   }
 
-  /** @param {KeyboardEvent} event */
+  /**
+   * Escape closes the menu. The arrow keys go round its buttons, or else those of the board.
+   * @param {KeyboardEvent} event
+   */
   onKey(event) {
+    if (event.key === "Escape" && this.menu) {
+      this.closeMenu();
+      event.preventDefault();
+      return;
+    }
+    const step = ARROW_STEPS.get(event.key);
     const buttons = [...(this.menu ?? this.root).querySelectorAll("button")];
     const at = buttons.findIndex((button) => button === event.target);
-    const offset = { ArrowLeft: -1, ArrowUp: -1, ArrowRight: 1, ArrowDown: 1 }[event.key];
-    if (event.key === "Escape" && this.menu) this.close();
-    else if (offset && at >= 0) buttons.at((at + offset) % buttons.length)?.focus();
-    else return;
+    if (!step || at < 0) return;
+    buttons.at((at + step) % buttons.length)?.focus();
     event.preventDefault();
   }
 }

@@ -1,4 +1,7 @@
 // Small helpers for building the page.
+//
+// Scripts, links and rosters contain text from anybody. So the pages never parse a string as HTML,
+// and build their elements with these functions.
 
 /**
  * Creates an element. Strings among the children stay text.
@@ -33,6 +36,31 @@ export function scroller(className, ariaLabel, ...children) {
   return make("div", { className, ariaLabel, role: "group", tabIndex: 0 }, ...children);
 }
 
+/**
+ * Creates a paragraph that begins in bold.
+ * @param {string} title
+ * @param {(Node | string)[]} children
+ */
+export function titled(title, ...children) {
+  return make("p", {}, make("b", {}, title), ...children);
+}
+
+/** @param {string} text */
+export function capitalize(text) {
+  return text.replace(/^./, (letter) => letter.toUpperCase());
+}
+
+/**
+ * Returns the nearest value between two bounds. If they cross, the lower bound wins.
+ * @param {number} value
+ * @param {number} lowest
+ * @param {number} highest
+ */
+export function clamp(value, lowest, highest) {
+  return Math.max(lowest, Math.min(value, highest));
+}
+
+/** Returns false if the reader has turned off animations in the system's settings. */
 export function wantsMotion() {
   return !matchMedia("(prefers-reduced-motion: reduce)").matches;
 }

@@ -1,50 +1,99 @@
-// A puzzle's goal and stars above the board, and its run beside the run with the rule.
+// A puzzle's goal and stars, above the board.
+//
+// In a puzzle, the code lacks one rule, and the reader looks for moves that show why it is needed.
+// The first star is for reaching the goal, and the second for going on until a client is wronged.
+// The engine judges each script, and this file shows its verdict. It also opens the two dialogs of
+// a puzzle: the hints, and the comparison with a run that has the rule.
+//
+// The browser's storage keeps the best result of each puzzle. chapter.js reads it, too.
 
-import { BoardView, drawCaption } from "./board.js";
-import { make, scroller, span } from "./dom.js";
-import { splitTurns } from "./turns.js";
+import { Comparison } from "./comparison.js";
+import { capitalize, clamp, make, scroller, span, titled } from "./dom.js";
 /** @import { Engine, Puzzle, Verdict } from "./types.js" */
 
+const MOST_STARS = 2;
+
+/** The reader's part in each kind of game. */
+const ABOUT = {
+  raft:
+    "You play the timers, the network and the clients. The nodes store one value, and sell " +
+    "seats that must have one buyer each. Select a leader to write, read or buy.",
+  members:
+    "You play the timers, the network and the clients. Select a leader to add a node, or to " +
+    "sell a seat, which must have one buyer.",
+  cluster:
+    "You play the operator and the client. Select a region to split it, a peer to move it or to " +
+    "let it lead, and a store to crash it. “Read all back” checks every key.",
+  transactions:
+    "You play the clients. A client reads a snapshot, and notes its writes. To commit, it first " +
+    "locks each key (prewrite), and then turns the locks into versions.",
+};
+
 /**
- * Returns the best result of a puzzle, and raises it to `stars`. A browser may refuse to store it.
+ * Returns the best result of a puzzle, or 0 if the browser refuses access to its storage.
  * @param {string} name
  */
-export function bestStars(name, stars = 0) {
+export function bestStars(name) {
   try {
-    const best = Math.max(stars, Math.min(2, Number(localStorage.getItem(`tinykv-stars-${name}`)) || 0));
-    if (stars > 0) localStorage.setItem(`tinykv-stars-${name}`, String(best));
-    return best;
+    const stored = Number(localStorage.getItem(`tinykv-stars-${name}`)) || 0;
+    return clamp(stored, 0, MOST_STARS);
   } catch {
-    return stars;
+    return 0;
+  }
+}
+
+/**
+ * Stores a result, unless an earlier one was better.
+ * @param {string} name
+ * @param {number} stars
+ */
+function recordStars(name, stars) {
+  if (stars === 0) return;
+  try {
+    localStorage.setItem(`tinykv-stars-${name}`, String(Math.max(stars, bestStars(name))));
+  } catch {
+    // The puzzle also works in a browser that refuses to store anything.
   }
 }
 
 /** @param {number} stars */
 export function drawStars(stars) {
-  return make("span", { className: "stars", role: "img", ariaLabel: `${stars} of 2 stars` }, "★".repeat(stars).padEnd(2, "☆"));
+  const ariaLabel = `${stars} of ${MOST_STARS} stars`;
+  const signs = "★".repeat(stars).padEnd(MOST_STARS, "☆");
+  return make("span", { className: "stars", role: "img", ariaLabel }, signs);
 }
 
-/** @param {string} name */
+/**
+ * Turns the name of a puzzle or an example into a title: "two-votes" becomes "Two votes".
+ * @param {string} name
+ */
 export function titleOf(name) {
-  return name.replaceAll("-", " ").replace(/^./, (letter) => letter.toUpperCase());
+  return capitalize(name.replaceAll("-", " "));
 }
 
-const ABOUT = {
-  raft: "You play the timers, the network and the clients. The nodes store one value, and sell seats that must have one buyer each. Select a leader to write, read or buy.",
-  members: "You play the timers, the network and the clients. Select a leader to add a node, or to sell a seat, which must have one buyer.",
-  cluster: "You play the operator and the client. Select a region to split it, a peer to move it or to let it lead, and a store to crash it. “Read all back” checks every key.",
-  transactions: "You play the clients. A client reads a snapshot, and notes its writes. To commit, it first locks each key (prewrite), and then turns the locks into versions.",
-};
+/**
+ * Describes the game that the first word of a puzzle's opening chooses.
+ * @param {string} opening
+ */
+function aboutGame(opening) {
+  const [firstWord] = opening.split(" ");
+  if (firstWord === "clients") return ABOUT.transactions;
+  if (firstWord === "stores") return ABOUT.cluster;
+  if (firstWord === "stage") return ABOUT.members;
+  return ABOUT.raft;
+}
 
 export class Goal {
   root = make("div", { className: "goal" });
-  /** Returns the player to the puzzle's opening. */
+
+  /** Goes back to the puzzle's opening. The player that shows this goal sets it. */
   restart = () => {};
 
   /**
    * @param {Puzzle} puzzle
    * @param {Engine} engine
-   * @param {{ chapter?: string, next?: string }} links
+   * @param {{ chapter?: string, next?: string }} links The addresses of the puzzle's section and of
+   *   the next puzzle. Only the book has them.
    */
   constructor(puzzle, engine, links) {
     this.puzzle = puzzle;
@@ -53,89 +102,119 @@ export class Goal {
   }
 
   /**
+   * Shows the verdict on a script, and records its stars.
    * @param {Verdict | null} verdict
    * @param {string} script
    * @param {boolean} hasBroken True if the script has broken any rule.
    */
   draw(verdict, script, hasBroken) {
-    const [{ name, rule, goal, harm }, { next }, stars] = [this.puzzle, this.links, verdict?.stars ?? 0];
-    bestStars(name, stars);
-    const tools = make("div", { className: "buttons" });
-    if (verdict?.fork) tools.appendChild(make("button", { className: "compare" }, "compare with the rule")).onclick = () => this.compare(verdict, script);
-    if (next && stars > 0) tools.append(make("a", { href: next, className: stars === 2 ? "next first" : "next" }, "next puzzle"));
-    tools.appendChild(make("button", { className: "hints" }, "hints")).onclick = () => this.showHints();
-    const title = make("b", {}, `${titleOf(name)}. `);
-    const text = [
-      [title, goal, hasBroken ? " So far, you have broken another rule." : span("rule", ` This rule is removed: ${rule}`)],
-      [make("b", { className: "won" }, "Solved: "), title, `Second star: ${harm}`],
-      [make("b", { className: "won" }, "Solved: "), title, "A client was wronged."],
-    ][stars];
+    const stars = verdict?.stars ?? 0;
+    recordStars(this.puzzle.name, stars);
+    const task = this.describeTask(stars, hasBroken);
+    const status = make("p", { role: "status" }, drawStars(stars), " ", ...task);
     this.root.classList.toggle("solved", stars > 0);
-    this.root.replaceChildren(make("p", { role: "status" }, drawStars(stars), " ", ...text), tools);
+    this.root.replaceChildren(status, this.drawTools(verdict, script));
   }
 
   /**
-   * @param {string} className
-   * @param {string} ariaLabel
-   * @param {(Node | string)[]} children
+   * Says what the reader has to do for the next star.
+   * @param {number} stars
+   * @param {boolean} hasBroken
    */
-  openDialog(className, ariaLabel, ...children) {
-    const dialog = make("dialog", { className, ariaLabel }, ...children);
-    dialog.lastElementChild?.appendChild(make("button", { className: "close" }, "close")).addEventListener("click", () => dialog.close());
-    dialog.onclose = () => dialog.remove();
-    this.root.after(dialog);
-    dialog.showModal();
-    return dialog;
+  describeTask(stars, hasBroken) {
+    const { name, rule, goal, harm } = this.puzzle;
+    const title = make("b", {}, `${titleOf(name)}. `);
+    if (stars === 0) {
+      if (hasBroken) return [title, goal, " So far, you have broken another rule."];
+      return [title, goal, span("rule", ` This rule is removed: ${rule}`)];
+    }
+    const solved = make("b", { className: "won" }, "Solved: ");
+    if (stars === 1) return [solved, title, `Second star: ${harm}`];
+    return [solved, title, "A client was wronged."];
   }
 
+  /**
+   * @param {Verdict | null} verdict
+   * @param {string} script
+   */
+  drawTools(verdict, script) {
+    const tools = make("div", { className: "buttons" });
+    if (verdict?.fork) {
+      const { text, fork } = verdict;
+      const compare = make("button", { className: "compare" }, "compare with the rule");
+      compare.onclick = () => this.showComparison(script, fork.line, text);
+      tools.append(compare);
+    }
+    const stars = verdict?.stars ?? 0;
+    if (this.links.next && stars > 0) {
+      // The link stands out only when this puzzle has no star left to win.
+      const className = stars === MOST_STARS ? "next first" : "next";
+      tools.append(make("a", { href: this.links.next, className }, "next puzzle"));
+    }
+    const hints = make("button", { className: "hints" }, "hints");
+    hints.onclick = () => this.showHints();
+    tools.append(hints);
+    return tools;
+  }
+
+  /** Opens a dialog with both goals, and with the hints, which the reader unfolds one by one. */
   showHints() {
     const { name, opening, rule, goal, harm, hints } = this.puzzle;
-    const line = (/** @type {string} */ title, /** @type {string} */ text) => make("p", {}, make("b", {}, title), text);
-    const again = make("button", { className: "again" }, "start again");
-    const chapter = this.links.chapter ? make("a", { href: this.links.chapter, target: parent === window ? "_self" : "_blank" }, "the puzzle in the book") : "";
-    const dialog = this.openDialog("advice", "the goals and the hints",
-      make("h2", {}, titleOf(name)), make("p", {}, { clients: ABOUT.transactions, stores: ABOUT.cluster, stage: ABOUT.members }[opening.split(" ")[0]] ?? ABOUT.raft),
-      line("The code lacks this rule: ", rule), line("First star: ", goal), line("Second star: ", harm),
+    const content = [
+      make("h2", {}, titleOf(name)),
+      make("p", {}, aboutGame(opening)),
+      titled("The code lacks this rule: ", rule),
+      titled("First star: ", goal),
+      titled("Second star: ", harm),
       ...hints.map(([title, text]) => make("details", {}, make("summary", {}, title), text)),
-      make("div", { className: "buttons" }, chapter, again));
+    ];
+    const again = make("button", { className: "again" }, "start again");
+    const buttons = make("div", { className: "buttons" }, this.drawChapterLink(), again);
+    const dialog = this.openDialog("advice", "the goals and the hints", content, buttons);
     again.onclick = () => {
       dialog.close();
       this.restart();
     };
   }
 
+  drawChapterLink() {
+    const href = this.links.chapter;
+    if (!href) return "";
+    // In a chapter, the link must not load the whole book into the game's frame.
+    const target = parent === window ? "_self" : "_blank";
+    return make("a", { href, target }, "the puzzle in the book");
+  }
+
   /**
-   * Walks through the moves from the first one that goes differently with the rule.
-   * @param {Verdict} verdict
    * @param {string} script
+   * @param {number} forkLine The first line that goes differently with the rule.
+   * @param {string} verdictText
    */
-  compare({ text, fork }, script) {
-    const turns = splitTurns(script);
-    const prefix = (/** @type {number} */ at) => turns.slice(0, at + 1).join("");
-    const first = turns.findIndex((_, at) => prefix(at).split("\n").length > (fork?.line ?? 0));
-    const sides = ["Without the rule", "With the rule"].map((title) => {
-      const [caption, view] = [scroller("status", title), new BoardView()];
-      return { caption, view, root: make("section", {}, make("h2", {}, title), caption, view.root) };
-    });
-    const [back, step] = ["back", "step"].map((label) => make("button", { className: label }, label));
-    const place = make("code", { role: "status" });
-    const lesson = scroller("lesson", "the lesson", make("b", {}, `${this.puzzle.rule} `), text.replace(/^Solved. /, ""));
-    const dialog = this.openDialog("comparison", "the run without and with the rule",
-      lesson, make("div", { className: "sides" }, ...sides.map(({ root }) => root)), make("div", { className: "buttons tools" }, back, step, place));
-    let at = first;
-    const show = async (/** @type {number} */ offset) => {
-      const wanted = (at = Math.max(0, Math.min(at + offset, turns.length - 1)));
-      dialog.ariaBusy = "true";
-      const runs = [await this.engine(prefix(at)), await this.engine(prefix(wanted), true)];
-      if (wanted !== at) return;
-      place.textContent = `move ${at} of ${turns.length - 1}${at === first ? ", the first difference" : ""}`;
-      [back.ariaDisabled, step.ariaDisabled] = [String(at === 0), String(at === turns.length - 1)];
-      runs.forEach((run, side) => sides[side].caption.replaceChildren(...drawCaption({ ...run, stop: run.stop && { ...run.stop, facts: [] } })));
-      runs.forEach((run, side) => sides[side].view.draw(run.board, offset > 0));
-      dialog.ariaBusy = "false";
-    };
-    [back.onclick, step.onclick] = [() => show(-1), () => show(1)];
-    step.focus();
-    show(0);
+  showComparison(script, forkLine, verdictText) {
+    const rule = make("b", {}, `${this.puzzle.rule} `);
+    const explanation = verdictText.replace(/^Solved. /, "");
+    const lesson = scroller("lesson", "the lesson", rule, explanation);
+    const comparison = new Comparison(this.engine, script, forkLine);
+    const content = [lesson, comparison.sides];
+    const label = "the run without and with the rule";
+    comparison.start(this.openDialog("comparison", label, content, comparison.tools));
+  }
+
+  /**
+   * Opens a modal dialog, which leaves the page when it closes.
+   * @param {string} className
+   * @param {string} ariaLabel
+   * @param {HTMLElement[]} content
+   * @param {HTMLElement} buttons The last row, to which this adds the button "close".
+   */
+  openDialog(className, ariaLabel, content, buttons) {
+    const dialog = make("dialog", { className, ariaLabel }, ...content, buttons);
+    const close = make("button", { className: "close" }, "close");
+    close.onclick = () => dialog.close();
+    buttons.append(close);
+    dialog.onclose = () => dialog.remove();
+    this.root.after(dialog);
+    dialog.showModal();
+    return dialog;
   }
 }

@@ -1,144 +1,250 @@
-// A game on a page. Its only state is a script, and the number of its moves that are made.
+// A game on a page: the caption, the board and the controls. Start reading this folder here.
+//
+// The state of a game is only a script, split into turns, and the number of its moves that are
+// made. The page knows no rules. To show a state, it sends the script up to that move to an
+// `Engine`, and draws the answer. So undo only lowers a number, and a shared game is only a text.
+//
+// A click on "time out" in the menu of node 1 goes this way:
+//
+//   1. board.js passes the button's move, `timeout n1`, to `Player.move`.
+//   2. `branch` puts that line after the moves that are made, and drops those still to come.
+//   3. The engine plays the script on real code: in the book on the reference (live.js), and with
+//      `cargo grade play --web` on the student's code (served.js).
+//   4. `draw` shows the answer: a caption, the board with its next moves, and a puzzle's goal.
+//      If the game has refused the move, the old script comes back instead.
+//
+// An engine may take seconds, and the reader may click again in the meantime. Each move must extend
+// the script of the one before, so every change of the state goes through one queue: `enqueue`.
+//
+// The tour is a script that plays by itself, and shows its comments in place of the captions. A
+// reader who makes another move has left the tour, and gets a button that leads back to it.
 
-import { BoardView, drawCaption } from "./board.js";
-import { make, scroller } from "./dom.js";
-import { commentOf, moveOf, splitTurns } from "./turns.js";
+import { BoardView } from "./board.js";
+import { drawCaption } from "./caption.js";
+import { Controls } from "./controls.js";
+import { clamp, make, scroller, titled } from "./dom.js";
+import { commentOf, scriptUpTo, splitTurns } from "./turns.js";
 /** @import { Goal } from "./goal.js" */
 /** @import { Engine, Played } from "./types.js" */
 
+/**
+ * The time from one press of "play" to the next pause.
+ * @typedef {object} Playback
+ * @property {boolean} byItself If true, the game goes on with its own moves after the script's end.
+ */
+
+/** The advice on a board without moves, for each game. */
 const FIRST_MOVE = {
   raft: "Select a node, and let it time out. Then select its messages to deliver or lose them.",
-  cluster: "Press play to add load, and watch the regions split. Or select a region, a peer or a store.",
-  transactions: "Select a client to let it read or write. Its locks and versions appear on the timeline.",
+  cluster:
+    "Press play to add load, and watch the regions split. Or select a region, a peer or a store.",
+  transactions:
+    "Select a client to let it read or write. Its locks and versions appear on the timeline.",
 };
 
-/** While a game plays, the milliseconds for a move of each kind of game, for a word of a comment, and for a short comment. */
-const PACE = { tour: 750, byItself: 1100, script: 2400, word: 260, glance: 2400 };
+/** An empty script is a game of Raft. These moves choose one of the other games. */
+const OTHER_GAMES = [
+  { text: "clients t1 t2", label: "transactions" },
+  { text: "stores 3", label: "a cluster" },
+];
+
+/** The times of a playback, in milliseconds. */
+const PACE = {
+  tourMove: 750,
+  ownMove: 1100,
+  scriptMove: 2400,
+  wordOfComment: 260,
+  shortestComment: 2400,
+  /** How often a playback that waits for the reader checks again. */
+  poll: 100,
+};
+
+/** @param {number} milliseconds */
+function sleep(milliseconds) {
+  return new Promise((wake) => setTimeout(wake, milliseconds));
+}
+
+/**
+ * Returns the milliseconds that a reader needs for the comment of a turn.
+ * @param {string} turn
+ */
+function readingTime(turn) {
+  const words = commentOf(turn).match(/\S+/g);
+  if (!words) return 0;
+  return Math.max(PACE.shortestComment, PACE.wordOfComment * words.length);
+}
 
 export class Player {
   status = scroller("status", "the result of the last move");
   view = new BoardView((move) => this.move(move));
-  script = make("textarea", { spellcheck: false, ariaLabel: "script" });
-  typed = make("input", { placeholder: "or type a move", ariaLabel: "move", spellcheck: false, autocapitalize: "off" });
-  help = make("dl", { tabIndex: 0 });
-  slider = make("input", { type: "range", min: 0, ariaLabel: "moves made" });
-  tools = {
-    play: make("button", { className: "play", title: "follows the script, or lets timers and messages run (p)" }, "▶ play"),
-    undo: make("button", { className: "undo", title: "takes back the last move (u)" }, "undo"),
-    step: make("button", { className: "step", title: "makes the next move (s)" }, "step"),
-    script: make("button", { className: "script", title: "shows the moves as text (/)", ariaExpanded: "false" }, "script"),
-    reset: make("button", { className: "reset", title: "returns to the script with which this page began" }, "reset"),
-    save: make("button", { title: "downloads the script" }, "save"),
-  };
-  /** The opening, and each move. Those after `at` are taken back, or still to come. */
-  turns = [""];
-  at = 0;
-  /** @type {Played | null} */
-  played = null;
-  /** Clicks take turns, so that each one extends the script of the one before. */
-  turn = Promise.resolve();
-  waiting = 0;
-  /** @type {{ byItself: boolean } | null} Is set while the game plays. */
-  playing = null;
-  /** The name of a saved script. */
-  name = "game";
-  /** @type {HTMLElement | null} In the tour, the link at its end. A tour shows only its comments. */
-  tourEnd = null;
+  controls = new Controls();
+
   /** The way back for a reader who has left the tour. */
-  detour = make("div", { className: "buttons detour" });
+  detour = make("div", { className: "buttons detour", hidden: true });
+
+  /** @type {HTMLElement | null} The link at the end of the tour. Other games have none. */
+  tourEnd = null;
+
+  /** The file name of a saved script, without its extension. */
+  name = "game";
+
+  /** @type {Played | null} The answer that is drawn. */
+  played = null;
+
+  /** @type {Playback | null} Is set while the game plays. */
+  playback = null;
+
+  /** Resolves when all tasks so far have ended. It never rejects. */
+  queue = Promise.resolve();
+
+  /** The number of tasks in the queue, including the running one. */
+  pending = 0;
 
   /**
+   * The caller must put `root` on the page at once. Until it yields, it may still change `at`.
    * @param {Engine} engine
    * @param {string} script
-   * @param {Goal} [goal]
+   * @param {Goal} [goal] Makes the game a puzzle.
    */
   constructor(engine, script, goal) {
     this.engine = engine;
     this.goal = goal;
+    /** The turns with which the page began. */
     this.original = splitTurns(script);
-    const { play, undo, step, script: fold, reset, save } = this.tools;
-    const form = make("form", {}, this.typed);
-    const help = make("details", {}, make("summary", {}, "all moves"), this.help);
-    this.side = make("div", { className: "side", hidden: true }, this.script, form, make("div", { className: "buttons" }, reset, save), help);
-    this.root = make("div", { className: "player" }, goal?.root ?? this.detour, this.status,
-      make("div", { className: "table" }, this.view.root, this.side),
-      make("div", { className: "buttons tools" }, play, undo, step, this.slider, fold));
-    this.status.ariaLive = "polite";
-    if (goal) goal.restart = () => this.halt(() => this.load(goal.puzzle.opening));
-    this.detour.hidden = true;
-    this.detour.append("You have taken over.", make("button", { className: "tour" }, "back to the tour"));
-    this.detour.onclick = ({ target }) => {
-      if (!(target instanceof HTMLButtonElement)) return;
-      this.halt(() => {
-        const shared = this.original.findIndex((turn, at) => turn !== this.turns[at]);
-        this.turns = this.original;
-        return this.show(shared < 0 ? this.at : shared - 1).then(() => void this.play());
-      });
-    };
-    form.onsubmit = (event) => {
-      event.preventDefault();
-      this.move(this.typed.value);
-    };
-    this.script.oninput = () => this.jump(() => this.load(this.script.value));
-    this.slider.oninput = () => this.jump(() => this.show(this.slider.valueAsNumber));
-    play.onclick = () => (this.playing ? this.pause() : this.play());
-    undo.onclick = () => this.halt(() => this.show(this.at - 1));
-    step.onclick = () => this.halt(() => this.advance(true));
-    reset.onclick = () => this.halt(() => this.load(script));
-    fold.onclick = () => this.unfold(this.side.hidden);
-    save.onclick = () => make("a", { download: `${this.name}.play`, href: `data:,${encodeURIComponent(this.text())}` }).click();
-    this.root.onkeydown = (event) => this.onKey(event);
+    /** The opening, and then each move. Those after `at` are taken back, or still to come. */
     this.turns = this.original;
-    this.at = this.turns.length - 1;
-    // The caller may still set `at`, and must put the player on the page.
-    this.later(() => this.show(this.at));
+    /** The number of moves that are made, from 0 to `lastTurn()`. */
+    this.at = this.lastTurn();
+
+    const table = make("div", { className: "table" }, this.view.root, this.controls.side);
+    this.root = make("div", { className: "player" });
+    this.root.append(goal?.root ?? this.detour, this.status, table, this.controls.row);
+    this.root.onkeydown = (event) => this.controls.onKey(event);
+    this.status.ariaLive = "polite";
+
+    const backToTour = make("button", { className: "tour" }, "back to the tour");
+    backToTour.onclick = () => this.interrupt(() => this.resumeTour());
+    this.detour.append("You have taken over.", backToTour);
+
+    if (goal) goal.restart = () => this.interrupt(() => this.load(goal.puzzle.opening));
+    this.connectControls(script);
+    this.enqueue(() => this.goTo(this.at));
   }
 
-  /** Returns the moves that are made. The text is empty or ends with a line break. */
-  text() {
-    return this.turns.slice(0, this.at + 1).join("");
-  }
-
-  /** @param {() => Promise<unknown>} work */
-  later(work) {
-    this.waiting += 1;
-    this.root.ariaBusy = "true";
-    const fail = (/** @type {Error} */ error) => {
-      this.pause();
-      this.tell("The script cannot run.", [error.message]);
+  /** @param {string} originalScript */
+  connectControls(originalScript) {
+    const { play, undo, step, slider, editor, moveForm, typedMove, reset, save } = this.controls;
+    play.onclick = () => (this.playback ? this.pause() : this.play());
+    undo.onclick = () => this.interrupt(() => this.goTo(this.at - 1));
+    step.onclick = () => this.interrupt(() => this.advance(true));
+    reset.onclick = () => this.interrupt(() => this.load(originalScript));
+    save.onclick = () => this.download();
+    slider.oninput = () => this.followInput(() => this.goTo(slider.valueAsNumber));
+    editor.oninput = () => this.followInput(() => this.load(editor.value));
+    moveForm.onsubmit = (event) => {
+      event.preventDefault();
+      this.move(typedMove.value);
     };
-    return (this.turn = this.turn.then(work).catch(fail).then(() => {
-      this.waiting -= 1;
-      this.root.ariaBusy = String(this.waiting > 0);
-    }));
   }
 
-  /** @param {() => Promise<unknown>} work */
-  halt(work) {
-    this.pause();
-    this.later(work);
+  // The queue.
+
+  /**
+   * Runs a task after all earlier ones. If it fails, the reader is told, and the queue goes on.
+   * @param {() => Promise<unknown>} task
+   */
+  enqueue(task) {
+    this.countPending(1);
+    this.queue = this.queue
+      .then(task)
+      .catch((error) => {
+        this.pause();
+        this.showRefusal("The script cannot run.", [error.message]);
+      })
+      .then(() => this.countPending(-1));
+    return this.queue;
+  }
+
+  /** @param {number} change */
+  countPending(change) {
+    this.pending += change;
+    this.root.ariaBusy = String(this.pending > 0);
+  }
+
+  /** Returns true if a task is waiting behind the running one. */
+  hasBacklog() {
+    return this.pending > 1;
   }
 
   /**
-   * Works like `halt`, for input that comes faster than the answers. The waiting call sees the newest.
-   * @param {() => Promise<unknown>} work
+   * Ends the playback, and enqueues a task.
+   * @param {() => Promise<unknown>} task
    */
-  jump(work) {
-    if (this.waiting < 2) this.halt(work);
+  interrupt(task) {
+    this.pause();
+    this.enqueue(task);
   }
 
-  /** @param {string} script */
-  load(script) {
-    this.turns = splitTurns(script);
-    return this.show(Infinity);
+  /**
+   * Works like `interrupt`, for input that comes faster than the answers. One waiting task is
+   * enough, because it reads the newest input when it runs.
+   * @param {() => Promise<unknown>} task
+   */
+  followInput(task) {
+    if (!this.hasBacklog()) this.interrupt(task);
   }
 
-  /** @param {string} move */
+  // The script. The asynchronous methods in this group may only run as tasks of the queue.
+
+  lastTurn() {
+    return this.turns.length - 1;
+  }
+
+  /** Returns the turn after the moves that are made, or undefined at the end of the script. */
+  nextTurn() {
+    return this.turns.at(this.at + 1);
+  }
+
+  /** Returns the moves that are made. The text is empty or ends with a line break. */
+  script() {
+    return scriptUpTo(this.turns, this.at);
+  }
+
+  download() {
+    const href = `data:,${encodeURIComponent(this.script())}`;
+    make("a", { download: `${this.name}.play`, href }).click();
+  }
+
+  /**
+   * Makes a move of the reader. A playback goes on after it, with the game's own moves.
+   * @param {string} move
+   */
   move(move) {
-    if (this.playing) this.playing.byItself = true;
-    this.later(async () => {
-      if (await this.branch(move)) this.typed.value = "";
+    if (this.playback) this.playback.byItself = true;
+    this.enqueue(async () => {
+      const isAccepted = await this.branch(move);
+      // A refused move stays in its field, so that the reader can correct it.
+      if (isAccepted) this.controls.typedMove.value = "";
     });
+  }
+
+  /**
+   * Replaces the script, and shows its end.
+   * @param {string} script
+   */
+  async load(script) {
+    this.turns = splitTurns(script);
+    await this.goTo(Infinity);
+  }
+
+  /**
+   * Shows the state after a number of moves, or the nearest state that the script has.
+   * @param {number} at
+   */
+  async goTo(at) {
+    const isNext = at === this.at + 1;
+    this.at = clamp(at, 0, this.lastTurn());
+    this.draw(await this.askEngine(), isNext);
   }
 
   /**
@@ -146,110 +252,200 @@ export class Player {
    * @param {string} move
    */
   async branch(move) {
-    const [turns, at] = [this.turns, this.at];
-    this.turns = splitTurns(`${this.text()}${move.trim()}\n`);
-    this.at = this.turns.length - 1;
-    const played = await this.ask();
-    if (played.stop?.cause !== "wrong") return this.draw(played, true);
-    [this.turns, this.at] = [turns, at];
+    const oldTurns = this.turns;
+    const oldAt = this.at;
+    this.turns = splitTurns(`${this.script()}${move.trim()}\n`);
+    this.at = this.lastTurn();
+    const played = await this.askEngine();
+    // Any other stop, such as a broken rule, is a result of the move, so the move stays.
+    if (played.stop?.cause !== "wrong") {
+      this.draw(played, true);
+      return true;
+    }
+
+    this.turns = oldTurns;
+    this.at = oldAt;
     this.pause();
-    this.draw(await this.ask(), false);
-    this.tell(played.stop.what, played.stop.facts);
+    this.draw(await this.askEngine(), false);
+    this.showRefusal(played.stop.what, played.stop.facts);
     return false;
   }
 
   /**
-   * Makes the next move of the script, or else the one that the game suggests. Returns false if there is none.
-   * @param {boolean} byItself
+   * Makes the next move of the script. Returns false if no move was made.
+   * @param {boolean} byItself If true, the move that the game suggests follows the script's end.
    */
   async advance(byItself) {
     if (this.played?.stop) return false;
-    if (this.at < this.turns.length - 1) return this.show(this.at + 1);
-    const next = this.played?.board.picture?.next;
-    return byItself && typeof next === "string" && this.branch(next);
+    if (this.at < this.lastTurn()) {
+      await this.goTo(this.at + 1);
+      return true;
+    }
+    const suggested = this.played?.board.picture?.next;
+    if (!byItself || typeof suggested !== "string") return false;
+    return this.branch(suggested);
   }
 
-  /** @param {number} at */
-  async show(at) {
-    const isNext = at === this.at + 1;
-    this.at = Math.max(0, Math.min(at, this.turns.length - 1));
-    return this.draw(await this.ask(), isNext);
+  async askEngine() {
+    // These two do not wait for the answer. If the engine fails, the reader can still see the move
+    // that caused it, and take it back.
+    this.controls.undo.ariaDisabled = String(this.at === 0);
+    this.controls.showScript(this.script());
+    return this.engine(this.script());
   }
 
-  ask() {
-    // If the engine fails, the move that caused it can still be taken back.
-    this.tools.undo.ariaDisabled = String(this.at === 0);
-    if (document.activeElement !== this.script) this.script.value = this.text();
-    return this.engine(this.text());
-  }
+  // The playback.
 
+  /** Makes one move after another, until there is none, or until `pause` is called. */
   async play() {
-    const playing = (this.playing = { byItself: this.at === this.turns.length - 1 });
-    const sleep = (/** @type {number} */ time) => new Promise((wake) => setTimeout(wake, time));
-    const words = () => commentOf(this.turns[this.at]).match(/\S+/g)?.length ?? 0;
-    const reading = () => performance.now() + (words() > 0 ? Math.max(PACE.glance, PACE.word * words()) : 0);
-    [this.tools.play.textContent, this.status.ariaLive] = ["‖ pause", this.isOnTour() ? "polite" : "off"];
-    await this.turn;
-    for (let read = this.isOnTour() ? performance.now() + PACE.glance : 0; this.playing === playing && this.root.isConnected; ) {
-      // Time stands still while the reader chooses a move, or has not read the last comment.
-      const isReading = commentOf(this.turns[this.at + 1] ?? "") !== "" && performance.now() < read;
-      if (isReading || this.view.isInUse() || document.hidden) {
-        await sleep(100);
+    const playback = { byItself: this.at === this.lastTurn() };
+    this.playback = playback;
+    this.controls.showPlaying(true);
+    // A screen reader cannot keep up with the captions, but the tour waits for its comments.
+    this.status.ariaLive = this.isOnTour() ? "polite" : "off";
+    await this.queue;
+
+    let readingEnds = this.isOnTour() ? performance.now() + PACE.shortestComment : 0;
+    // After a quick pause and play, a newer loop is running, and this one must end.
+    while (this.playback === playback && this.root.isConnected) {
+      if (this.mustWaitForReader(readingEnds)) {
+        await sleep(PACE.poll);
         continue;
       }
-      await this.later(async () => this.playing === playing && !(await this.advance(playing.byItself)) && this.pause());
-      read = Math.max(read, reading());
-      await sleep(this.isOnTour() ? PACE.tour : playing.byItself ? PACE.byItself : PACE.script);
+      await this.enqueue(() => this.playOneMove(playback));
+      readingEnds = Math.max(readingEnds, performance.now() + readingTime(this.turns[this.at]));
+      await sleep(this.timePerMove(playback));
     }
   }
 
   pause() {
-    [this.playing, this.tools.play.textContent, this.status.ariaLive] = [null, "▶ play", "polite"];
+    this.playback = null;
+    this.controls.showPlaying(false);
+    this.status.ariaLive = "polite";
   }
 
+  /**
+   * Returns true while the reader chooses a move, looks at another tab, or still reads a comment
+   * that the next move would replace.
+   * @param {number} readingEnds On the clock of `performance.now`.
+   */
+  mustWaitForReader(readingEnds) {
+    const nextHasComment = commentOf(this.nextTurn() ?? "") !== "";
+    const isReading = nextHasComment && performance.now() < readingEnds;
+    return isReading || this.view.isInUse() || document.hidden;
+  }
+
+  /** @param {Playback} playback */
+  async playOneMove(playback) {
+    // The reader may have paused while this task was waiting.
+    if (this.playback !== playback) return;
+    const hasMoved = await this.advance(playback.byItself);
+    if (!hasMoved) this.pause();
+  }
+
+  /** @param {Playback} playback */
+  timePerMove(playback) {
+    if (this.isOnTour()) return PACE.tourMove;
+    return playback.byItself ? PACE.ownMove : PACE.scriptMove;
+  }
+
+  // The tour.
+
+  /** Returns true if this game is the tour, and the reader has not left it. */
   isOnTour() {
-    return this.tourEnd !== null && this.original.join("").startsWith(this.turns.join("")) && this.turns.length === this.original.length;
+    if (this.tourEnd === null || this.turns.length !== this.original.length) return false;
+    return this.original.join("").startsWith(this.turns.join(""));
   }
 
-  /** @param {boolean} isOpen */
-  unfold(isOpen) {
-    [this.side.hidden, this.tools.script.ariaExpanded] = [!isOpen, String(isOpen)];
-    this.script.scrollTop = this.script.scrollHeight;
+  /** Goes back to the move after which the reader left the tour, and plays on from there. */
+  async resumeTour() {
+    const firstChange = this.original.findIndex((turn, at) => turn !== this.turns[at]);
+    this.turns = this.original;
+    await this.goTo(firstChange < 0 ? this.at : firstChange - 1);
+    // The playback waits for the queue, so this task must not wait for the playback.
+    this.play();
+  }
+
+  // The drawing.
+
+  /**
+   * @param {Played} played
+   * @param {boolean} isNext True if this state follows the last one by one move.
+   */
+  draw(played, isNext) {
+    this.played = played;
+    // The board gets the room that the texts leave, so the texts come first.
+    this.goal?.draw(played.verdict, this.script(), played.broken.length > 0);
+    this.drawDetour();
+    if (this.isOnTour()) this.drawGuide();
+    else this.drawStatus(played);
+    this.status.classList.toggle("stopped", this.status.querySelector(".alarm") !== null);
+    this.drawBoard(played, isNext);
+    this.drawControls(played);
+  }
+
+  drawDetour() {
+    this.detour.hidden = this.tourEnd === null || this.isOnTour();
+    if (this.tourEnd && !this.detour.hidden) this.detour.append(this.tourEnd);
+  }
+
+  /** Shows the tour's latest comment. The last comment ends with the link to the puzzles. */
+  drawGuide() {
+    const comments = this.turns.map(commentOf);
+    const latest = comments.slice(0, this.at + 1).findLast(Boolean) ?? "";
+    const isLast = !comments.slice(this.at + 1).some(Boolean);
+    // A comment stays for several moves. If it were replaced, a screen reader would repeat it.
+    if (!isLast && this.status.textContent === latest) return;
+
+    const guide = make("p", { className: "guide" }, latest);
+    if (isLast && this.tourEnd) guide.append(this.tourEnd);
+    this.status.replaceChildren(guide);
+  }
+
+  /**
+   * Shows the last move's comment and caption. Without a caption, it says how to begin.
+   * @param {Played} played
+   */
+  drawStatus(played) {
+    const paragraphs = drawCaption(played);
+    if (paragraphs.length === 0) paragraphs.push(make("p", {}, this.firstAdvice(played)));
+    const comment = commentOf(this.turns[this.at]);
+    if (comment) paragraphs.unshift(make("p", { className: "comment" }, comment));
+    this.status.replaceChildren(...paragraphs);
+  }
+
+  /** @param {Played} played */
+  firstAdvice({ board }) {
+    if (!this.nextTurn()) return FIRST_MOVE[board.picture?.game ?? "raft"];
+    return "Press step or play to follow the script, or make a move of your own.";
   }
 
   /**
    * @param {Played} played
    * @param {boolean} isNext
    */
-  draw(played, isNext) {
-    const { board, stop, verdict, broken } = (this.played = played);
-    const [coming, { play, step }] = [this.turns[this.at + 1], this.tools];
-    this.goal?.draw(verdict, this.text(), broken.length > 0);
-    this.detour.hidden = this.tourEnd === null || this.isOnTour();
-    if (this.tourEnd && !this.detour.hidden) this.detour.append(this.tourEnd);
-    const comment = (/** @type {string} */ text) => (text ? make("p", { className: "comment" }, text) : "");
-    if (this.isOnTour()) {
-      const text = this.turns.slice(0, this.at + 1).map(commentOf).findLast(Boolean) ?? "";
-      const isLast = !this.turns.slice(this.at + 1).some(commentOf);
-      if (isLast || this.status.textContent !== text) this.status.replaceChildren(make("p", { className: "guide" }, text, isLast ? (this.tourEnd ?? "") : ""));
-    } else {
-      const caption = drawCaption(played);
-      const start = coming ? "Press step or play to follow the script, or make a move of your own." : FIRST_MOVE[board.picture?.game ?? "raft"];
-      this.status.replaceChildren(comment(commentOf(this.turns[this.at])), ...(caption.length > 0 ? caption : [make("p", {}, start)]));
-    }
-    this.status.classList.toggle("stopped", this.status.querySelector(".alarm") !== null);
+  drawBoard({ board, stop }, isNext) {
+    const canChooseGame = this.turns.join("") === "" && !this.goal;
+    this.view.extras = canChooseGame ? OTHER_GAMES : [];
     this.view.canMove = !stop;
     this.view.root.classList.toggle("opening", this.at === 0 && this.isOnTour());
-    this.view.extras = this.turns.join("") === "" && !this.goal ? [{ text: "clients t1 t2", label: "transactions" }, { text: "stores 3", label: "a cluster" }] : [];
     this.view.draw(board, isNext);
-    this.help.replaceChildren(...board.help.flatMap(([form, meaning]) => [make("dt", {}, make("code", {}, form)), make("dd", {}, meaning)]));
-    this.slider.max = String(this.turns.length - 1);
-    if (this.waiting < 2) this.slider.value = String(this.at);
-    this.slider.ariaValueText = `${this.at} of ${this.slider.max}`;
-    play.ariaDisabled = step.ariaDisabled = String(stop !== null || !(coming || board.picture?.next));
-    step.title = `makes the next move${coming ? `: ${moveOf(coming)}` : ""} (s)`;
-    if (stop && !board.picture) this.unfold(true);
-    return true;
+  }
+
+  /** @param {Played} played */
+  drawControls({ board, stop }) {
+    this.controls.showHelp(board.help);
+
+    const { slider } = this.controls;
+    slider.max = String(this.lastTurn());
+    // The reader may have dragged the slider further, and the waiting task will read it.
+    if (!this.hasBacklog()) slider.value = String(this.at);
+    slider.ariaValueText = `${this.at} of ${slider.max}`;
+
+    const hasNextMove = Boolean(this.nextTurn() || board.picture?.next);
+    this.controls.showNextMove(stop === null && hasNextMove, this.nextTurn());
+    // Without a picture, the reader can only go on by editing the script.
+    if (stop && !board.picture) this.controls.showSide(true);
   }
 
   /**
@@ -257,22 +453,8 @@ export class Player {
    * @param {string} title
    * @param {string[]} lines
    */
-  tell(title, lines) {
+  showRefusal(title, lines) {
     this.status.classList.add("stopped");
-    this.status.replaceChildren(make("p", {}, make("b", {}, title)), ...lines.map((line) => make("code", {}, line)));
-  }
-
-  /** @param {KeyboardEvent} event */
-  onKey(event) {
-    const { target, key } = event;
-    if (!(target instanceof HTMLButtonElement) || target.closest("dialog") || event.ctrlKey || event.metaKey || event.altKey) return;
-    const tool = { u: this.tools.undo, s: this.tools.step, p: this.tools.play }[key];
-    if (tool) tool.click();
-    else if (key !== "/") return;
-    else {
-      this.unfold(true);
-      this.typed.focus();
-    }
-    event.preventDefault();
+    this.status.replaceChildren(titled(title), ...lines.map((line) => make("code", {}, line)));
   }
 }

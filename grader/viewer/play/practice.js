@@ -1,16 +1,36 @@
-// Endless questions. Each answer is checked in the page, and followed by its reasons.
+// Endless questions for practice, of the same kinds as those of an exam.
+//
+// The reference draws the questions, each with its answers and their reasons. The page shows one at
+// a time. "Check" marks each part and explains it, and the same button then leads to the next
+// question. A question counts as right only if all of its parts are. The score is not stored.
 
 import { make } from "./dom.js";
 import { answerOf, drawQuestion } from "./question.js";
 /** @import { Part, Question } from "./types.js" */
 
 /**
- * A log may be written as `1 1 2`, as `112`, or as `1@1 2@1 3@2`.
+ * Returns the numbers in a written answer. A log is answered with the terms of its entries, which
+ * may be written as `1 1 2`, as `112`, or as `1@1 2@1 3@2`.
  * @param {string} text
  * @param {boolean} isLog
  */
 function numbersIn(text, isLog) {
-  return text.replace(/\d+\s*@/g, "").match(isLog ? /\d/g : /\d+/g) ?? [];
+  const withoutIndexes = text.replace(/\d+\s*@/g, "");
+  const number = isLog ? /\d/g : /\d+/g;
+  return withoutIndexes.match(number) ?? [];
+}
+
+/**
+ * Returns the reader's answer, in the form of `part.answer`.
+ * @param {Part} part
+ * @param {HTMLInputElement[]} inputs
+ */
+function givenAnswer(part, inputs) {
+  if (part.choices.length > 0) {
+    return inputs.filter(({ checked }) => checked).map(({ value }) => value);
+  }
+  const isLog = part.answer.length > 1;
+  return numbersIn(inputs[0].value, isLog);
 }
 
 /**
@@ -18,44 +38,85 @@ function numbersIn(text, isLog) {
  * @param {Part} part
  * @param {HTMLFormElement} form
  */
-function mark(part, form) {
+function markPart(part, form) {
   const inputs = [...form.querySelectorAll("input")];
-  const given = part.choices.length > 0 ? inputs.filter(({ checked }) => checked).map(({ value }) => value) : numbersIn(inputs[0].value, part.answer.length > 1);
-  const isRight = given.join() === part.answer.join();
+  const isRight = givenAnswer(part, inputs).join() === part.answer.join();
   for (const input of inputs) input.disabled = true;
-  const verdict = make("b", {}, isRight ? "✓ Right." : `✗ The answer is: ${answerOf(part)}`);
-  form.append(make("div", { className: `reasons ${isRight ? "right" : "wrong"}`, tabIndex: -1 }, verdict, ...part.reasons.map((reason) => make("p", {}, reason))));
+
+  const verdict = isRight ? "✓ Right." : `✗ The answer is: ${answerOf(part)}`;
+  const reasons = part.reasons.map((reason) => make("p", {}, reason));
+  const className = isRight ? "reasons right" : "reasons wrong";
+  form.append(make("div", { className, tabIndex: -1 }, make("b", {}, verdict), ...reasons));
   return isRight;
 }
 
-/** @param {() => Promise<Question[]>} draw Returns a new question of each kind. */
-export function practise(draw) {
-  const root = make("div", { className: "practice" }, make("p", {}, "Loading the finished code, which knows the answers…"));
-  /** @type {Question[]} */
-  let waiting = [];
-  let [asked, right] = [0, 0];
-  const next = async () => {
-    if (waiting.length === 0) waiting = await draw();
-    const question = waiting.shift();
+export class Practice {
+  root = make("div", { className: "practice" });
+
+  /** @type {Question[]} The rest of this round, which has one question of each kind. */
+  waiting = [];
+
+  checkedCount = 0;
+  rightCount = 0;
+
+  /**
+   * Starts to load the first question. The caller puts `root` on the page.
+   * @param {() => Promise<Question[]>} drawRound Returns a new question of each kind.
+   */
+  constructor(drawRound) {
+    this.drawRound = drawRound;
+    this.root.append(make("p", {}, "Loading the finished code, which knows the answers…"));
+    this.showNext();
+  }
+
+  /** Shows the next question, or the reason why there is none. */
+  async showNext() {
+    this.root.ariaBusy = "true";
+    await this.takeQuestion()
+      .then((question) => this.show(question))
+      .catch((error) => this.root.replaceChildren(make("p", { role: "alert" }, error.message)));
+    this.root.ariaBusy = "false";
+  }
+
+  async takeQuestion() {
+    if (this.waiting.length === 0) this.waiting = await this.drawRound();
+    const question = this.waiting.shift();
     if (!question) throw new Error("This link names no stage with questions.");
-    const [section, button] = [drawQuestion(question, ""), make("button", { className: "check" }, "Check")];
-    const [forms, score] = [[...section.querySelectorAll("form")], make("span", { role: "status" })];
+    return question;
+  }
+
+  /** @param {Question} question */
+  show(question) {
+    const section = drawQuestion(question, "");
+    // A long question scrolls, which must also work by keyboard.
+    section.tabIndex = 0;
+    const forms = [...section.querySelectorAll("form")];
+    // Enter in a text field would otherwise load the page again.
     for (const form of forms) form.onsubmit = (event) => event.preventDefault();
+
+    const score = make("span", { role: "status" });
+    const button = make("button", { className: "check" }, "Check");
     button.onclick = () => {
-      right += Number(question.parts.map((part, at) => mark(part, forms[at])).every(Boolean));
-      score.textContent = `${right} of ${++asked} right`;
-      [button.textContent, button.onclick] = ["Next question", show];
-      section.querySelector(".reasons")?.closest("form")?.scrollIntoView({ block: "nearest" });
+      this.mark(question, forms);
+      score.textContent = `${this.rightCount} of ${this.checkedCount} right`;
+      button.textContent = "Next question";
+      button.onclick = () => this.showNext();
+      forms.at(0)?.scrollIntoView({ block: "nearest" });
     };
-    const hadFocus = root.contains(document.activeElement);
-    root.replaceChildren(Object.assign(section, { tabIndex: 0 }), make("footer", {}, button, score));
+
+    const hadFocus = this.root.contains(document.activeElement);
+    this.root.replaceChildren(section, make("footer", {}, button, score));
     if (hadFocus) section.focus({ preventScroll: true });
-  };
-  const show = async () => {
-    root.ariaBusy = "true";
-    await next().catch((error) => root.replaceChildren(make("p", { role: "alert" }, error.message)));
-    root.ariaBusy = "false";
-  };
-  show();
-  return root;
+  }
+
+  /**
+   * Marks all parts of a question, and counts it.
+   * @param {Question} question
+   * @param {HTMLFormElement[]} forms One for each part.
+   */
+  mark(question, forms) {
+    const marks = question.parts.map((part, at) => markPart(part, forms[at]));
+    this.checkedCount += 1;
+    if (marks.every(Boolean)) this.rightCount += 1;
+  }
 }

@@ -15,6 +15,7 @@ use crate::{files, page};
 const PAGE: &str = include_str!("../../../viewer/play/live.html");
 const LIVE: &str = concat!(
     include_str!("../../../viewer/play/practice.js"),
+    include_str!("../../../viewer/play/reference.js"),
     include_str!("../../../viewer/play/live.js")
 );
 

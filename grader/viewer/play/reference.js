@@ -1,0 +1,136 @@
+// Runs the reference, which is the course's finished code, compiled to WebAssembly.
+//
+// There are three modules. The one for projects 2 and 4 is in the page itself. The one for project
+// 3 and the one that draws questions are in files beside it, and are loaded at their first use.
+// All are gzipped and in base64, because a page from a disk may load scripts, but may not fetch.
+//
+// A call passes JSON in both directions through one buffer in the module's memory.
+// `grader/live/src/exports.rs` is the other side.
+
+import { make } from "./dom.js";
+/** @import { Played, Puzzle, Question } from "./types.js" */
+
+/**
+ * @typedef {object} Exports
+ * @property {WebAssembly.Memory} memory
+ * @property {(len: number) => number} live_buffer Resizes the buffer, and returns its address.
+ * @property {() => number} live_len Returns the length of the buffer.
+ * @property {() => void} live_answer Replaces the question in the buffer with its answer.
+ */
+
+/** The lines that need the module of project 3; see `story::Kind`. */
+const OF_PROJECT_3 = /^>*[ \t]*(stores[ \t]+\d|stage[ \t]+3a\b)/im;
+
+/** A module that is compiled at its first call. */
+class LazyModule {
+  /** @type {Promise<WebAssembly.Module> | null} */
+  compiled = null;
+
+  /** @type {Promise<WebAssembly.Instance> | null} Is kept, because it remembers its cluster. */
+  instance = null;
+
+  /** @param {() => Promise<string>} load Returns the packed module. */
+  constructor(load) {
+    this.load = load;
+  }
+
+  /**
+   * Returns the module's answer. If the code panics, the error has the panic's message.
+   * @param {object} question
+   */
+  async call(question) {
+    this.compiled ??= this.load().then(compilePacked);
+    this.instance ??= this.compiled.then((module) => WebAssembly.instantiate(module));
+    const instance = await this.instance;
+    const live = /** @type {Exports} */ (instance.exports);
+
+    writeBuffer(live, JSON.stringify(question));
+    try {
+      live.live_answer();
+    } catch (cause) {
+      // A panic may have left the memory in any state, so the next call gets a new instance.
+      this.instance = null;
+      const failure = readBuffer(live) || `stopped: ${cause}`;
+      throw new Error(`The code ${failure}\nUndo the last move to go on.`, { cause });
+    }
+    return JSON.parse(readBuffer(live));
+  }
+}
+
+/** @param {string} base64 A gzipped module. */
+async function compilePacked(base64) {
+  const gzipped = Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0));
+  const unzipped = new Blob([gzipped]).stream().pipeThrough(new DecompressionStream("gzip"));
+  const bytes = await new Response(unzipped).arrayBuffer();
+  return WebAssembly.compile(bytes);
+}
+
+/**
+ * Returns the packed module in a file. The file is a script that stores it on its own element.
+ * @param {string} src
+ * @returns {Promise<string>}
+ */
+function loadPacked(src) {
+  const script = make("script", { src });
+  document.head.append(script);
+  const missing = `The file ${src} is missing beside this page. Copy the whole book.`;
+  return new Promise((resolve, reject) => {
+    script.onload = () => resolve(script.dataset.module ?? "");
+    script.onerror = () => reject(new Error(missing));
+  });
+}
+
+/**
+ * Resizes a module's buffer, and returns its bytes.
+ * @param {Exports} live
+ * @param {number} length
+ */
+function resizeBuffer(live, length) {
+  // This call may grow the memory, which replaces `memory.buffer`. So it must come first.
+  const address = live.live_buffer(length);
+  return new Uint8Array(live.memory.buffer, address, length);
+}
+
+/**
+ * @param {Exports} live
+ * @param {string} text
+ */
+function writeBuffer(live, text) {
+  const bytes = new TextEncoder().encode(text);
+  resizeBuffer(live, bytes.length).set(bytes);
+}
+
+/** @param {Exports} live */
+function readBuffer(live) {
+  return new TextDecoder().decode(resizeBuffer(live, live.live_len()));
+}
+
+export class Reference {
+  regions = new LazyModule(() => loadPacked("regions.js"));
+  questions = new LazyModule(() => loadPacked("questions.js"));
+
+  /** @param {string} packed The module of projects 2 and 4. */
+  constructor(packed) {
+    this.games = new LazyModule(async () => packed);
+  }
+
+  /**
+   * Plays a script. In a puzzle, the code lacks the puzzle's rule unless `with_rule` is set.
+   * @param {{ request?: { script: string }, puzzle?: Puzzle, with_rule?: boolean }} question
+   * @returns {Promise<Played>}
+   */
+  ask(question) {
+    const opening = question.puzzle?.opening ?? question.request?.script ?? "";
+    const module = OF_PROJECT_3.test(opening) ? this.regions : this.games;
+    return module.call(question);
+  }
+
+  /**
+   * Returns one random question of each kind.
+   * @param {string[]} stages If this is empty, all stages are asked.
+   * @returns {Promise<Question[]>}
+   */
+  drawQuestions(stages, seed = Math.floor(Math.random() * 2 ** 53)) {
+    return this.questions.call({ stages, seed, each: 1 });
+  }
+}
