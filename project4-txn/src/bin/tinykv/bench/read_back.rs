@@ -38,13 +38,13 @@ pub struct Summary {
     pub read_back: u64,
     /// The number of writes that ended without an acknowledgement.
     pub unknown: u64,
-    /// The time for which the oldest running operation has waited.
+    /// The longest time for which a client is now waiting for a success.
     pub waiting: Duration,
-    /// The longest time that a finished operation has taken.
+    /// The longest such wait that has ended.
     pub longest_wait: Duration,
 }
 
-/// What the clients know about their writes, by the writes' numbers.
+/// The clients' record of their writes, by the writes' numbers.
 #[derive(Default)]
 pub(super) struct Writes {
     /// The number of the next write.
@@ -56,8 +56,8 @@ pub(super) struct Writes {
     unread: BTreeSet<u64>,
     /// The first write of the next check.
     cursor: u64,
-    /// The start of each client's running operation.
-    running: BTreeMap<u32, Instant>,
+    /// The time since which each client is waiting for a success.
+    waiting_since: BTreeMap<u32, Instant>,
     longest_wait: Duration,
 }
 
@@ -94,7 +94,7 @@ impl Writes {
             acknowledged,
             read_back: acknowledged - self.unread.len() as u64,
             unknown: self.unknown,
-            waiting: self.running.values().map(Instant::elapsed).max().unwrap_or_default(),
+            waiting: self.waiting_since.values().map(Instant::elapsed).max().unwrap_or_default(),
             longest_wait: self.longest_wait,
         }
     }
@@ -132,20 +132,22 @@ impl Load {
         client: u32,
         rng: &mut ChaCha8Rng,
     ) -> Result<Kind, OperationError> {
-        let began = Instant::now();
-        self.writes().running.insert(client, began);
+        // After a failure the wait goes on, because the cluster has not recovered.
+        let began = *self.writes().waiting_since.entry(client).or_insert_with(Instant::now);
         // A check of nothing would count as a success, even if the cluster refuses all writes.
         let is_check = rng.random_range(0..100) < CHECKS && self.summary().acknowledged > 0;
-        let done = if is_check {
+        let kind = if is_check {
             let portion = self.writes().next_portion(self.batch() as u64);
-            self.check(portion).await.map(|()| Kind::Scan)
+            self.check(portion).await?;
+            Kind::Scan
         } else {
-            self.write_new_key().await.map(|()| Kind::Insert)
+            self.write_new_key().await?;
+            Kind::Insert
         };
         let mut writes = self.writes();
-        writes.running.remove(&client);
+        writes.waiting_since.remove(&client);
         writes.longest_wait = writes.longest_wait.max(began.elapsed());
-        done
+        Ok(kind)
     }
 
     async fn write_new_key(&self) -> Result<(), OperationError> {

@@ -1,5 +1,5 @@
 // Draws the workload `read-back`: one bar for each second's acknowledged writes, and three lines.
-// When a leader is killed, the bars stop. They return once the other stores have elected a leader.
+// When a leader is killed, the writes pause until the other stores have elected a new one.
 // The server sends only totals, so this file keeps the bars since the page was opened.
 
 /**
@@ -10,7 +10,7 @@
  * @property {number} acknowledged
  * @property {number} read_back
  * @property {number} unknown
- * @property {number} waiting_seconds How long the oldest running operation has waited.
+ * @property {number} waiting_seconds The longest time for which a client is waiting for a success.
  * @property {number} longest_wait_seconds
  */
 
@@ -19,8 +19,8 @@
 /** The number of bars. */
 const SECONDS_SHOWN = 40;
 
-/** A shorter wait is a slow disk or a busy machine, and not an election. */
-const PAUSE_SECONDS = 0.5;
+/** Just below the shortest election timeout of 0.3 s. A shorter wait is not an election. */
+const PAUSE_SECONDS = 0.25;
 
 /** @type {Second[]} */
 let seconds = [];
@@ -64,7 +64,7 @@ function remember(run) {
 
 /** @param {ReadBack} run */
 function isPaused(run) {
-  return run.waiting_seconds >= PAUSE_SECONDS;
+  return !run.ended && run.waiting_seconds >= PAUSE_SECONDS;
 }
 
 /** @param {HTMLElement} chart */
