@@ -9,8 +9,8 @@
 //! of a region is two ranges, one per letter.
 //!
 //! Positions at or above [`TAIL_START`] belong to the *tail region*, which never holds data. The
-//! official client's raw scan needs it: after a region without an end, the scan starts again at the
-//! first region. So the last region must be empty.
+//! raw scan of the official Rust client needs it: after a region without an end, the scan starts
+//! again at the first region. So the last region must be empty.
 
 use crate::engine::Direction;
 

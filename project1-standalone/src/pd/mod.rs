@@ -23,9 +23,9 @@
 //! # Two regions for one store
 //!
 //! Region 1 is `["", TAIL_START)` and holds all data. Region 2 is the *tail*, `[TAIL_START, "")`,
-//! and is always empty. Without it, region 1 would have no end. The official client's raw scan has
-//! a bug there: if it reaches a region without an end before its limit, it starts again at the
-//! first region.
+//! and is always empty. Without it, region 1 would have no end. The raw scan of the official Rust
+//! client has a bug there: if it reaches a region without an end before its limit, it starts again
+//! at the first region.
 //!
 //! Left out: scheduling, several members, and keyspaces. Project 3 has a scheduler. A client that
 //! asks for a keyspace gets UNIMPLEMENTED, because here its keys could collide with those of a

@@ -209,8 +209,8 @@ impl<N: MembershipNode> MultiStore<N> {
         self.round.answers.push(request.refuse(why));
     }
 
-    /// Adds the next region to an `EpochNotMatch` error. After a split, the client does not know
-    /// about that region either.
+    /// Adds the next region to an `EpochNotMatch` error. After a split without `right_derive`, that
+    /// region is new to the client, too. For a new region on the left, it asks the scheduler.
     pub(super) fn complete(&self, answer: &mut Answer) {
         let (Answer::Write(_, Err(refusal)) | Answer::NoRead(_, refusal)) = answer else { return };
         let Refusal::Region(error) = refusal else { return };

@@ -89,7 +89,7 @@ fn the_column_family_is_the_one_asked_for(run: &mut World) -> Outcome {
 // graded: 1 after 1.raw_get, chapter-1.md#expiry
 /// An expired value is absent.
 ///
-/// Its bytes are still in the storage, because only the next write removes them.
+/// Its bytes are still in the storage, because a server removes them only later.
 ///
 /// Hint: `read_live` checks the clock.
 fn an_expired_value_is_not_found(run: &mut World) -> Outcome {
