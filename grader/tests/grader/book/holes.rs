@@ -1,4 +1,4 @@
-//! Checks that the chapters and the reading path leave out no hole.
+//! Checks that the chapters and the list of files leave out no hole.
 
 use super::{course, read};
 
@@ -12,7 +12,7 @@ fn every_hole_is_in_its_chapter() {
 }
 
 #[test]
-fn the_reading_path_has_the_file_of_every_hole() {
+fn the_list_of_files_has_the_file_of_every_hole() {
     let page = read("docs/src/reading.md");
     let (mut folder, mut files) = ("", Vec::new());
     for stem in page.split('`').skip(1).step_by(2).filter_map(|span| span.strip_suffix(".rs")) {
