@@ -37,9 +37,13 @@ pub fn text_of(tour: &Tour, step: usize) -> String {
 }
 
 impl Page {
-    /// Clicks a link, and waits for the page that it opens.
+    /// Checks that the mouse can reach a link, and opens its address. After a real click, the next
+    /// question to the browser could fall between the two pages, and fail.
     fn follow(&mut self, link: &str, arrived: &str) {
-        self.click(link);
+        let link = format!("document.querySelector({link:?})");
+        self.point_at(&link);
+        let address = self.0.eval(&format!("{link}.href"));
+        self.0.open(address.as_str().unwrap());
         self.0.until(&format!("document.querySelector({arrived:?}) !== null"));
         self.wait();
     }

@@ -40,14 +40,21 @@ impl Page {
 
     #[track_caller]
     fn click_on(&mut self, element: &str) {
-        self.0.eval("document.getAnimations().forEach((motion) => motion.finish())");
-        let mut mouse = self.0.eval(&format!("({POINT})({element})"));
-        assert!(mouse.is_object(), "this is covered: {mouse}");
+        let mut mouse = self.point_at(element);
         for kind in ["mousePressed", "mouseReleased"] {
             mouse["type"] = json!(kind);
             self.0.call("Input.dispatchMouseEvent", mouse.clone());
         }
         self.wait();
+    }
+
+    /// Returns the parameters of a click on this element. Fails if the element is covered.
+    #[track_caller]
+    pub fn point_at(&mut self, element: &str) -> Value {
+        self.0.eval("document.getAnimations().forEach((motion) => motion.finish())");
+        let mouse = self.0.eval(&format!("({POINT})({element})"));
+        assert!(mouse.is_object(), "this is covered: {mouse}");
+        mouse
     }
 
     /// Makes a move with its button, after selecting the thing that offers it.
