@@ -88,7 +88,7 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// The values of the official clients: ten attempts, with pauses of one second in total.
+    /// Close to the official Rust client: ten attempts, with pauses of one second in total.
     fn default() -> Self {
         Config { lock_ttl: 3_000, one_pc: false, tries: 10, pauses: (2, 500) }
     }

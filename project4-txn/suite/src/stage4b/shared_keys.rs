@@ -75,7 +75,7 @@ fn every_lock_of_another_transaction_blocks_a_prewrite(run: &mut World) -> Outco
 // graded: 4B after 4B.prewrite, since 0.1.4, chapter-4b.md#prewrite
 /// A prewrite reports another transaction's lock before it looks at any record.
 ///
-/// This is TiKV's order, and the tests with a model expect it.
+/// The tests with a model expect this order.
 fn a_lock_is_reported_before_any_record(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for record in
