@@ -35,8 +35,8 @@
 //! `MsgTransferLeader`. From then on it refuses proposals, so that the successor can catch up. Once
 //! the successor has the whole log, the leader sends it a `MsgTimeoutNow`, which means "your
 //! election timeout is over". The successor campaigns at once. No other log is longer, so the
-//! successor wins. If it has not won within an election timeout, the leader cancels the transfer
-//! and continues (thesis 3.10).
+//! successor is very likely to win. If it has not won within an election timeout, the leader
+//! cancels the transfer and continues (thesis 3.10).
 //!
 //! | file | contents |
 //! |---|---|
