@@ -28,7 +28,7 @@ fn a_request_for_another_voter_begins_a_transfer(run: &mut World) -> Outcome {
     begins_transfer(&mut node, "has the leader's first entry")
 }
 
-// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over, since 0.1.17
+// graded: 3A after 3A.let_go, chapter-3a.md#who-can-take-over, since 0.1.17
 /// A leader also hands over to a voter that it is probing.
 ///
 /// One lost append leads to that state, and one round trip ends it.
@@ -170,7 +170,7 @@ fn no_proposals_while_the_leader_hands_over(run: &mut World) -> Outcome {
     expect::status(&mut node, "still at the same last index", why, |s| s.last_index == last)
 }
 
-// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.let_go, chapter-3a.md#who-can-take-over
 /// A request for another transferee replaces the transfer in progress.
 ///
 /// Hint: end the first transfer, then start the second.
@@ -186,7 +186,7 @@ fn a_later_transfer_request_replaces_the_first(run: &mut World) -> Outcome {
     expect_works(&mut net, 2, why)
 }
 
-// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over, since 0.1.16
+// graded: 3A after 3A.let_go, chapter-3a.md#who-can-take-over, since 0.1.16
 /// A refused request does not end the transfer in progress.
 ///
 /// Hint: ask `can_lead` before you change anything.
@@ -199,7 +199,7 @@ fn a_refused_request_does_not_end_the_transfer(run: &mut World) -> Outcome {
     expect_closed(&mut node, "n1 was asked to hand over to n3; then to n9, which is not a member")
 }
 
-// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.let_go, chapter-3a.md#who-can-take-over
 /// A request to hand over to the leader itself ends the transfer in progress.
 ///
 /// Hint: abort the transfer, and do nothing else.
@@ -242,7 +242,7 @@ fn a_voter_that_needs_a_snapshot_gets_one(run: &mut World) -> Outcome {
     expect_works(&mut net, 3, &why)
 }
 
-// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leadership-begins
 /// A transfer ends when its leader steps down.
 ///
 /// Hint: the core changes its role by itself. `look` must notice the end of a leadership, too.
@@ -261,7 +261,7 @@ fn another_leader_ends_the_transfer(run: &mut World) -> Outcome {
     expect::none(&sent, MessageType::MsgTimeoutNow, &format!("{why}; then n3's last answer came"))
 }
 
-// graded: 3A after 3A.let_go, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.let_go, chapter-3a.md#a-leadership-begins
 /// A node that leads again has forgotten the transfer of its earlier leadership.
 ///
 /// It accepts proposals, and sends no MsgTimeoutNow.

@@ -124,7 +124,7 @@ fn a_change_of_an_unknown_type_is_refused(run: &mut Tester) -> Outcome {
     )
 }
 
-// graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over, since 0.1.12
+// graded: 3A after 3A.pass_on, chapter-3a.md#who-can-take-over, since 0.1.12
 /// A node that knows no leader refuses a request for a transfer.
 ///
 /// Hint: `pass_on` has no receiver for its message then. Return `NoLeader`.
@@ -183,7 +183,7 @@ fn an_invalid_forwarded_change_gives_way_to_a_valid_one(run: &mut Tester) -> Out
     Ok(())
 }
 
-// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over, since 0.1.16
+// graded: 3A after 3A.transfer, chapter-3a.md#who-can-take-over, since 0.1.16
 /// A request for a node that cannot take over fails with `CannotLead`.
 ///
 /// Otherwise the caller waits for a transfer that has never begun.
@@ -194,7 +194,7 @@ fn a_refused_transfer_is_an_error(run: &mut Tester) -> Outcome {
     expect_error(&mut leader(run, 3)?, protocol::Input::TransferLeader(4), CANNOT_LEAD, why)
 }
 
-// graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over, since 0.1.16
+// graded: 3A after 3A.pass_on, chapter-3a.md#who-can-take-over, since 0.1.16
 /// A node that cannot forward a request for a transfer answers `NoLeader`.
 ///
 /// The caller then asks another node.
@@ -206,7 +206,7 @@ fn a_request_that_cannot_be_forwarded_fails_with_no_leader(run: &mut Tester) -> 
     expect_error(&mut node, protocol::Input::TransferLeader(2), NO_LEADER, why)
 }
 
-// graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over, since 0.1.16
+// graded: 3A after 3A.pass_on, chapter-3a.md#who-can-take-over, since 0.1.16
 /// A leader ignores a transfer request that is meant for another node, or for a later term.
 ///
 /// Hint: the core does not see this message, so `hear_transfer` checks its `to` and its `term`.

@@ -11,7 +11,7 @@ use crate::harness::scene::{expect_open, expect_works, leader, led_group, transf
 
 holes::graded_tests!(RaftNode);
 
-// graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.pass_on, chapter-3a.md#who-can-take-over
 /// A follower forwards a transfer request to its leader, with the transferee as sender.
 ///
 /// A follower cannot hand over leadership itself. The `from` field names the transferee, as in etcd
@@ -33,7 +33,7 @@ fn a_follower_forwards_a_transfer_request(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.pass_on, chapter-3a.md#who-can-take-over
 /// A leader treats a MsgTransferLeader like a request from its own driver, even if the message
 /// names no receiver.
 ///
@@ -61,7 +61,7 @@ fn a_forwarded_transfer_request_is_granted(run: &mut World) -> Outcome {
     expect_open(&mut node, why)
 }
 
-// graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.pass_on, chapter-3a.md#who-can-take-over
 /// A leader ignores a transfer request from another term.
 ///
 /// The request was about another leadership.
@@ -77,7 +77,7 @@ fn a_transfer_request_of_another_term_is_ignored(run: &mut World) -> Outcome {
     expect_open(&mut node, why)
 }
 
-// graded: 3A after 3A.pass_on, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.pass_on, chapter-3a.md#who-can-take-over
 /// A transfer request works on any node: the follower forwards it, the leader hands over, and the
 /// transferee leads.
 ///

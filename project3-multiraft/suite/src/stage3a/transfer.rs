@@ -12,7 +12,7 @@ use crate::harness::scene::{expect_open, lead, leader};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.transfer, chapter-3a.md#who-can-take-over
 /// A leader refuses to hand over to a node that is not a member, and continues to accept proposals.
 ///
 /// Hint: set the transferee after all checks, not before.
@@ -25,7 +25,7 @@ fn a_transfer_to_a_non_member_changes_nothing(run: &mut World) -> Outcome {
     expect_open(&mut node, why)
 }
 
-// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.transfer, chapter-3a.md#who-can-take-over
 /// A leader that is asked to hand over to itself continues to lead and to accept proposals.
 ///
 /// Hint: it already leads, so there is nothing to wait for.
@@ -38,7 +38,7 @@ fn a_transfer_to_the_leader_itself_changes_nothing(run: &mut World) -> Outcome {
     expect_open(&mut node, why)
 }
 
-// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.transfer, chapter-3a.md#who-can-take-over
 /// A leader never hands over to a learner.
 ///
 /// A learner has no vote, so it cannot lead.
@@ -53,7 +53,7 @@ fn a_learner_cannot_take_over(run: &mut World) -> Outcome {
     expect_open(&mut node, why)
 }
 
-// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.transfer, chapter-3a.md#who-can-take-over
 /// A leader never hands over to a member that was removed.
 ///
 /// Hint: check the current members.
@@ -67,7 +67,7 @@ fn a_removed_member_cannot_take_over(run: &mut World) -> Outcome {
     expect_open(&mut node, why)
 }
 
-// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.transfer, chapter-3a.md#who-can-take-over
 /// A leader never hands over to a member that is waiting for a snapshot.
 ///
 /// Snapshots take time. The member would not catch up within an election timeout, and the leader
@@ -108,7 +108,7 @@ fn a_member_that_waits_for_a_snapshot_cannot_take_over(run: &mut World) -> Outco
     expect_open(&mut node, why)
 }
 
-// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over
+// graded: 3A after 3A.transfer, chapter-3a.md#who-can-take-over
 /// A leader never hands over to a member that may lack the last membership change.
 ///
 /// That member would lead a group that it does not know. It might even be the one that the change

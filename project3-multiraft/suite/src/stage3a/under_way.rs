@@ -11,7 +11,7 @@ use crate::harness::scene::{expect_closed, expect_open, leader};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 3A after 3A.transfer, chapter-3a.md#a-leader-hands-over, since 0.1.4
+// graded: 3A after 3A.transfer, chapter-3a.md#who-can-take-over, since 0.1.4
 /// A member that waits for a snapshot cannot take over, even if it has the last change of members.
 ///
 /// Hint: `can_lead` checks the state as well as the match index.

@@ -74,7 +74,7 @@ fn no_other_message_creates_a_peer(run: &mut Run<'_, Cluster>) -> Outcome {
     Ok(())
 }
 
-// graded: 3B after 3B.gate, chapter-3b.md#snapshots, since 0.1.16
+// graded: 3B after 3B.gate, chapter-3b.md#after-the-installation, since 0.1.16
 /// After a snapshot, a peer has the snapshot's region, and applies later entries to that region.
 ///
 /// Hint: `installed` has the region from before the snapshot, and the one in its label. Which of
@@ -127,7 +127,7 @@ fn a_destroyed_peer_leaves_nothing_behind(run: &mut Run<'_, Cluster>) -> Outcome
     ensure(bench.finish_stalled_job()?, what, fact, "no job follows")
 }
 
-// graded: 3B after 3B.split_check, chapter-3b.md#split, since 0.1.16
+// graded: 3B after 3B.split_check, chapter-3b.md#a-split-is-refused, since 0.1.16
 /// A split at a key that is not strictly inside the region is refused with `KeyNotInRegion`.
 ///
 /// The client's map is outdated, and this error makes it ask for a new one.
@@ -150,7 +150,7 @@ fn a_split_outside_the_region_has_its_error(run: &mut Run<'_, Cluster>) -> Outco
     Ok(())
 }
 
-// graded: 3B after 3B.split_apply, chapter-3b.md#split, since 0.1.16
+// graded: 3B after 3B.split_apply, chapter-3b.md#a-split-is-refused, since 0.1.16
 /// An admin command that this store cannot execute has no effect, and the next entry is applied.
 ///
 /// Hint: `splits` returns `None` for it.

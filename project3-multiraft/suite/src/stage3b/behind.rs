@@ -14,7 +14,7 @@ use crate::harness::store::test_cluster::{REGION, TestCluster, broke};
 
 holes::graded_tests!(Cluster);
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#a-vote-arrives-before-the-split
 /// A store that has not applied a split yet can vote in the new region, and keeps its vote.
 ///
 /// The request creates an empty peer, which votes. When the split is applied, the peer gets its
@@ -57,7 +57,7 @@ fn a_store_that_lags_behind_a_split_still_votes(run: &mut Run<'_, Cluster>) -> O
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#a-vote-arrives-before-the-split
 /// A store whose disk is too slow to apply a split can vote in the new region before the split.
 ///
 /// The empty peer exists next to the old region, which still covers its range.
@@ -132,7 +132,7 @@ fn a_snapshot_waits_until_its_range_is_free(run: &mut Run<'_, Cluster>) -> Outco
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#a-split-arrives-after-the-removal
 /// A late split does not create a peer that was already removed from the new region.
 ///
 /// The store was cut off during the split and the removal. It applies the split from its log when
@@ -264,7 +264,7 @@ fn a_split_and_a_change_overtake_a_snapshot(run: &mut Run<'_, Cluster>) -> Outco
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#late-messages
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#a-tombstone-answers
 /// A tombstone may tell another peer that it was removed only if the tombstone knows the members at
 /// its own epoch.
 ///

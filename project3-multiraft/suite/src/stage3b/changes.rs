@@ -32,7 +32,7 @@ fn a_change_adds_a_member(run: &mut Run<'_, Cluster>) -> Outcome {
     bench.expect_members(&wanted, "an applied change has no effect", "learner 14 was added")
 }
 
-// graded: 3B after 3B.conf_change, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.conf_change, chapter-3b.md#a-change-is-durable-first, since 0.1.4
 /// A restarted store has the members of the last change that it applied.
 ///
 /// The entry is not applied again, because the applied index is on the disk.
@@ -197,7 +197,7 @@ fn a_change_that_consensus_refuses_is_answered(run: &mut Run<'_, Cluster>) -> Ou
     )
 }
 
-// graded: 3B after 3B.conf_change, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.conf_change, chapter-3b.md#a-change-is-durable-first, since 0.1.4
 /// A leader reports new members to the scheduler by its next tick.
 ///
 /// The scheduler waits for this report before it orders the next step.
@@ -218,7 +218,7 @@ fn a_change_is_reported_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.conf_change, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.conf_change, chapter-3b.md#a-change-is-durable-first, since 0.1.4
 /// The store's map has the current members of each region.
 ///
 /// `EpochNotMatch` takes the next region from the map, and clients store it.

@@ -128,7 +128,7 @@ fn a_peer_without_room_only_votes(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.destroy, chapter-3b.md#late-messages, since 0.1.4
+// graded: 3B after 3B.destroy, chapter-3b.md#the-receiver-may-be-out-of-date-too, since 0.1.4
 /// A peer survives all messages that were meant for an earlier peer on its store.
 ///
 /// Hint: peer ids grow. Only a *larger* id replaces ours, and `destroy_if_told` checks tombstone
@@ -151,7 +151,7 @@ fn a_late_message_destroys_no_peer(run: &mut Run<'_, Cluster>) -> Outcome {
     Ok(())
 }
 
-// graded: 3B after 3B.destroy, chapter-3b.md#late-messages, since 0.1.4
+// graded: 3B after 3B.destroy, chapter-3b.md#a-tombstone-answers, since 0.1.4
 /// A tombstone reports a removal only to a sender that is missing from its members and has an older
 /// `conf_ver`.
 ///

@@ -425,7 +425,7 @@ fn a_removed_peer_that_campaigns_is_destroyed(run: &mut Run<'_, Cluster>) -> Out
     cluster.finish()
 }
 
-// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#late-messages
+// graded: 3B after 3B.destroy, seeds 4, chapter-3b.md#a-tombstone-answers
 /// A removed peer is destroyed even if it can only reach the tombstone of another removed peer.
 ///
 /// The tombstone knows the members at its own epoch, so it can tell the peer.
@@ -463,7 +463,7 @@ fn a_destroyed_peer_does_not_vote(run: &mut Run<'_, Cluster>) -> Outcome {
     is_not_recreated(cluster, None, fact)
 }
 
-// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#members
+// graded: 3B after 3B.restart, seeds 4, chapter-3b.md#a-change-is-durable-first
 /// A peer that has applied its removal before a power cut is never created again.
 ///
 /// The power fails before the store has finished destroying the peer. After the restart, only the

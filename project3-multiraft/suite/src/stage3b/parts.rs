@@ -186,7 +186,7 @@ fn only_the_old_leader_campaigns_after_a_split(run: &mut Run<'_, Cluster>) -> Ou
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.12
+// graded: 3B after 3B.split_ready, chapter-3b.md#a-vote-arrives-before-the-split, since 0.1.12
 /// The new peer of a split replaces an uninitialized peer of its region.
 ///
 /// Other stores may apply the split first, and their messages create such a peer here.
@@ -208,7 +208,7 @@ fn expect_vote(bench: &Bench<'_, '_>, what: &str, fact: &str) -> Outcome {
     ensure(vote == Some(21), what, fact, seen)
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#a-vote-arrives-before-the-split, since 0.1.4
 /// A split's new peer keeps the vote of an uninitialized peer that no longer exists.
 ///
 /// A restart does not open uninitialized peers, but their votes are in the log's file.
@@ -237,7 +237,7 @@ fn split_during_a_vote<'w, 'a>(run: &'w mut Run<'a, Cluster>) -> Outcome<Bench<'
     Ok(bench)
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#a-vote-arrives-before-the-split, since 0.1.4
 /// A split's new peer keeps the vote of an uninitialized peer, also before that vote is durable.
 ///
 /// Hint: the old peer's storage is newer than the log's file.
@@ -249,7 +249,7 @@ fn a_split_keeps_a_vote_that_is_being_written(run: &mut Run<'_, Cluster>) -> Out
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#a-vote-arrives-before-the-split, since 0.1.4
 /// A vote request is answered even if a split replaces its receiver before the response leaves.
 ///
 /// Otherwise the new region may have no leader for an election timeout.
@@ -286,7 +286,7 @@ fn an_interrupted_split_keeps_the_vote(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.4
+// graded: 3B after 3B.split_ready, chapter-3b.md#a-split-arrives-after-the-removal, since 0.1.4
 /// A split does not create a peer that this store has destroyed before.
 ///
 /// Hint: `was_removed_before_split`.
@@ -304,7 +304,7 @@ fn a_split_does_not_revive_a_destroyed_peer(run: &mut Run<'_, Cluster>) -> Outco
     )
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.16
+// graded: 3B after 3B.split_ready, chapter-3b.md#a-split-arrives-after-the-removal, since 0.1.16
 /// If a part of a split gets no peer on this store, a job removes its data.
 ///
 /// No peer owns that data, so nothing else would ever remove it.

@@ -55,7 +55,7 @@ fn gone(cluster: &mut TestCluster<'_, '_>, node: NodeId, meanwhile: &str) -> Out
     )
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#snapshots
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#a-range-is-claimed
 /// A late snapshot is refused if its range overlaps a region that arrived on the store meanwhile.
 ///
 /// A new member's snapshot is slow. Meanwhile its region is split, and the new region's snapshot
@@ -94,7 +94,7 @@ fn a_late_snapshot_does_not_overlap_a_neighbour(run: &mut Run<'_, Cluster>) -> O
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#snapshots
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#a-range-is-claimed
 /// An installation delays only snapshots whose ranges overlap.
 ///
 /// A store gets two neighbouring regions at once, and an installation takes two seconds. If it

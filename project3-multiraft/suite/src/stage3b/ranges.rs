@@ -49,7 +49,7 @@ fn a_new_peer_claims_only_its_own_range(run: &mut Run<'_, Cluster>) -> Outcome {
     ensure(!bench.sent.is_empty(), what, fact, "the next append of r8 got no answer")
 }
 
-// graded: 3B after 3B.gate, chapter-3b.md#snapshots, since 0.1.11
+// graded: 3B after 3B.gate, chapter-3b.md#after-the-installation, since 0.1.11
 /// If a snapshot makes a region smaller, a job removes the data of the lost range.
 ///
 /// The store has missed a split. Nothing else would ever remove that data.
@@ -60,7 +60,7 @@ fn a_range_that_a_snapshot_takes_away_is_cleared(run: &mut Run<'_, Cluster>) -> 
     expect_cleared(run, snapshot, "r7 had all keys, and got a snapshot in which it starts at k")
 }
 
-// graded: 3B after 3B.gate, chapter-3b.md#snapshots, since 0.1.17
+// graded: 3B after 3B.gate, chapter-3b.md#after-the-installation, since 0.1.17
 /// If a snapshot takes away the end of a region's range, the data there is removed, too.
 ///
 /// Hint: `sweep_around` looks at both sides.
@@ -99,7 +99,7 @@ fn a_peer_that_was_removed_during_its_installation_is_destroyed(
     bench.expect_peer(PARENT, None, "a removed peer is not destroyed", fact)
 }
 
-// graded: 3B after 3B.split_ready, chapter-3b.md#snapshots, since 0.1.11
+// graded: 3B after 3B.split_ready, chapter-3b.md#a-range-is-claimed, since 0.1.11
 /// Once a snapshot is installed, only the map decides whether its range is free.
 ///
 /// The region may be split later. Its old claim would then refuse every snapshot of the other half.

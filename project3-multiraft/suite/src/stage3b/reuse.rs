@@ -102,7 +102,7 @@ fn a_removal_is_complete_after_any_power_cut(run: &mut Run<'_, Cluster>) -> Outc
     Ok(())
 }
 
-// graded: 3B after 3B.restart, chapter-3b.md#members, since 0.1.17
+// graded: 3B after 3B.restart, chapter-3b.md#a-change-is-durable-first, since 0.1.17
 /// The commit that applies a peer's own removal also has its tombstone.
 ///
 /// The power may fail before `destroy` runs. The restart must not find a living peer of a region
@@ -114,7 +114,7 @@ fn a_removal_and_its_tombstone_are_one_commit(run: &mut Run<'_, Cluster>) -> Out
     expect_gone_after_one_commit(run, &[change(3, RemoveNode, ME)], fact)
 }
 
-// graded: 3B after 3B.restart, chapter-3b.md#members, since 0.1.4
+// graded: 3B after 3B.restart, chapter-3b.md#a-change-is-durable-first, since 0.1.4
 /// A peer executes no change of members that follows its own removal in the log.
 ///
 /// The change could add a new peer on the same store, and would overwrite the tombstone.

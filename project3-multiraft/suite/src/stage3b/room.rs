@@ -143,7 +143,7 @@ fn a_crowded_store_creates_no_further_peer(run: &mut Run<'_, Cluster>) -> Outcom
     bench.expect_peer(LIMIT + 1, None, "there is no limit for peers without data", &fact)
 }
 
-// graded: 3B after 3B.gate, chapter-3b.md#snapshots, since 0.1.16
+// graded: 3B after 3B.gate, chapter-3b.md#a-range-is-claimed, since 0.1.16
 /// A snapshot is refused if another region has a part of its range, or is being installed there.
 ///
 /// The region may have been split while its snapshot was on the way. Its later messages name a

@@ -21,7 +21,7 @@ use crate::harness::store::test_cluster::{
 
 holes::graded_tests!(Cluster);
 
-// graded: 3B after 3B.split_check, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_check, seeds 4, chapter-3b.md#a-split-is-refused
 /// A split without valid keys and ids is refused.
 ///
 /// Each split key must be a valid region boundary, and larger than the one before. The new region
@@ -43,7 +43,7 @@ fn an_invalid_split_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
     first_region_refuses(run, cases)
 }
 
-// graded: 3B after 3B.split_check, chapter-3b.md#split, since 0.1.17
+// graded: 3B after 3B.split_check, chapter-3b.md#a-split-is-refused, since 0.1.17
 /// A split with more peer ids than the region has peers is refused.
 ///
 /// Its ids were made for other members than the region has now.
@@ -54,7 +54,7 @@ fn a_split_with_too_many_peer_ids_is_refused(run: &mut Run<'_, Cluster>) -> Outc
     first_region_refuses(run, vec![("a region of one peer with two peer ids", b"a", cuts)])
 }
 
-// graded: 3B after 3B.split_check, chapter-3b.md#split, since 0.1.17
+// graded: 3B after 3B.split_check, chapter-3b.md#a-split-is-refused, since 0.1.17
 /// A split at several keys is refused if any of its requests is invalid, not only the first.
 ///
 /// Hint: make all checks inside the loop.
@@ -81,7 +81,7 @@ fn first_region_refuses(
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#a-split-is-refused
 /// A split at or outside a border of the region is refused.
 ///
 /// It would create a region without keys, or two regions with the same keys.
@@ -106,7 +106,7 @@ fn a_split_at_the_border_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 2, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 2, chapter-3b.md#a-split-is-refused
 /// A split is refused if one of its new ids is already in use on the store.
 ///
 /// A scheduler that was restored from an older copy of its data may not know these ids.
@@ -135,7 +135,7 @@ fn a_split_with_ids_that_are_in_use_is_refused(run: &mut Run<'_, Cluster>) -> Ou
     cluster.finish()
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#a-split-is-refused
 /// The second of two splits at the same key has no effect.
 ///
 /// Two clients ask for the same split at the same time. The log is slow, so both commands are in it
@@ -291,7 +291,7 @@ fn the_new_region_has_a_leader_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
     )
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#a-client-has-not-heard
 /// A request with an epoch from before a split is refused with `EpochNotMatch` and has no effect.
 ///
 /// The error contains the current regions.
@@ -352,7 +352,7 @@ fn a_write_without_an_epoch_is_overtaken_too(run: &mut Run<'_, Cluster>) -> Outc
     overtaken(run, false)
 }
 
-// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#after-a-split
+// graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#a-client-has-not-heard
 /// A scan that began before a split returns either all keys of the old range or `EpochNotMatch`.
 ///
 /// The region shrinks while the scan waits for its read index. A result with only half of the keys

@@ -510,7 +510,7 @@ fn the_tail_stays_where_it_is(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.balance_leader, chapter-3c.md#operators
+// graded: 3C after 3C.balance_leader, chapter-3c.md#which-plans-may-start
 /// A more urgent operator replaces a less urgent one of the same region.
 ///
 /// Hint: look at `Operators::add`. `Kind` is ordered by urgency.

@@ -93,7 +93,7 @@ fn an_order_is_not_repeated_at_every_tick(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.4
+// graded: 3C after 3C.admit, chapter-3c.md#when-to-give-up, since 0.1.4
 /// An operator's timeout counts from its start, however often its order was repeated.
 ///
 /// Hint: `started` and `ordered` are equal only at first.
@@ -112,7 +112,7 @@ fn repeated_orders_do_not_extend_the_timeout(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.4
+// graded: 3C after 3C.admit, chapter-3c.md#which-plans-may-start, since 0.1.4
 /// A removal counts against its store's limit for removals, and not against the limit for new
 /// peers.
 ///
@@ -127,7 +127,7 @@ fn removals_have_a_limit_of_their_own(run: &mut World) -> Outcome {
     expect_plan(&mut pd, 22, Change::Add(3), true, what, fact)
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.4
+// graded: 3C after 3C.admit, chapter-3c.md#which-plans-may-start, since 0.1.4
 /// A store that announces itself again keeps its limits.
 ///
 /// Otherwise a store that restarts under load would get even more snapshots.
@@ -138,7 +138,7 @@ fn a_repeated_announcement_does_not_renew_the_limits(run: &mut World) -> Outcome
     expect_limit_kept(run, &[1, 2], Change::Add(3), fact)
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.17
+// graded: 3C after 3C.admit, chapter-3c.md#which-plans-may-start, since 0.1.17
 /// A store that announces itself again keeps its limit for removals, too.
 ///
 /// Hint: in `announce`, the known `StoreInfo` has two budgets.
@@ -156,7 +156,7 @@ fn expect_limit_kept(run: &mut World, stores: &[u64], change: Change, fact: &str
     expect_plan(&mut pd, 21, change, false, "a store's limit was exceeded", fact)
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.17
+// graded: 3C after 3C.admit, chapter-3c.md#which-plans-may-start, since 0.1.17
 /// An operator with several moves needs room in the limits of all its stores, and uses it up.
 ///
 /// Hint: `Operator::moves` returns two lists.
@@ -175,7 +175,7 @@ fn every_store_of_an_operator_has_its_limit(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.17
+// graded: 3C after 3C.admit, chapter-3c.md#which-plans-may-start, since 0.1.17
 /// A move that is refused because of its source does not use up the limit of its target.
 ///
 /// Hint: check all stores before you take from any budget.
@@ -368,7 +368,7 @@ fn a_region_without_an_heir_does_not_stop_the_search(run: &mut World) -> Outcome
     )
 }
 
-// graded: 3C after 3C.balance_leader, chapter-3c.md#operators, since 0.1.4
+// graded: 3C after 3C.balance_leader, chapter-3c.md#which-plans-may-start, since 0.1.4
 /// An operator continues if a more urgent one is refused because of a store's limit.
 ///
 /// Hint: in `Operators::add`, end the old operator after all checks.
@@ -396,7 +396,7 @@ fn a_refused_operator_replaces_nothing(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.balance_leader, chapter-3c.md#operators, since 0.1.16
+// graded: 3C after 3C.balance_leader, chapter-3c.md#which-plans-may-start, since 0.1.16
 /// An operator that gives way to a more urgent one ends with `Replace`.
 ///
 /// Otherwise it would be missing from the history and the metrics.

@@ -18,7 +18,7 @@ pub(super) fn eight() -> Shape {
     Shape::new(8, "c", "f").on(&[1, 2, 3]).at(3, 5)
 }
 
-// graded: 3C after 3C.steps, chapter-3c.md#operators
+// graded: 3C after 3C.steps, chapter-3c.md#when-a-step-is-done
 /// A step that adds a peer is done only when the region has this peer and the peer has caught up.
 ///
 /// The other steps are done when the region shows their result. A group with an empty peer
@@ -69,7 +69,7 @@ fn look(pd: &mut Pd, step: Step, shape: &Shape) -> Outcome<(bool, RegionHeartbea
     Ok((done, order))
 }
 
-// graded: 3C after 3C.steps, chapter-3c.md#operators, since 0.1.16
+// graded: 3C after 3C.steps, chapter-3c.md#when-a-step-is-done, since 0.1.16
 /// A promotion is not done while the new voter is pending.
 ///
 /// The next step may rely on this voter for a majority.
@@ -79,7 +79,7 @@ fn a_pending_voter_completes_no_promotion(run: &mut World) -> Outcome {
     expect_eq(|| "a promotion counts as done, but its peer is pending".into(), &false, &done)
 }
 
-// graded: 3C after 3C.steps, chapter-3c.md#operators, since 0.1.17
+// graded: 3C after 3C.steps, chapter-3c.md#when-a-step-is-done, since 0.1.17
 /// A step is done when its own peer has caught up, even if another peer is pending.
 ///
 /// That peer may be on a lost store, which this operator is about to replace.
@@ -218,7 +218,7 @@ fn an_operator_skips_finished_steps(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#operators
+// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up
 /// An operator that is not done after its timeout ends with `Timeout`, and not before.
 fn an_operator_ends_when_it_takes_too_long(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
@@ -239,7 +239,7 @@ fn an_operator_ends_when_it_takes_too_long(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#operators
+// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up
 /// An operator ends with `Cancel` if someone else has changed the region's peers.
 ///
 /// This is the case if `conf_ver` has grown by more than the operator's own steps explain. The plan
@@ -271,7 +271,7 @@ fn an_operator_ends_when_others_change_the_peers(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#operators
+// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up
 /// An operator ends with `Cancel` if the region cannot take its current step.
 ///
 /// Examples are a new peer on a store that already has one, a transfer to a pending peer, and the
@@ -409,7 +409,7 @@ fn an_order_is_given_again_until_it_is_followed(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#operators
+// graded: 3C after 3C.admit, chapter-3c.md#which-plans-may-start
 /// A region has at most one operator, and a further one is refused unless it is more urgent.
 ///
 /// When the operator has ended, the next one is accepted.
@@ -421,7 +421,7 @@ fn a_region_has_one_operator(run: &mut World) -> Outcome {
     expect_taken(&mut pd, vec![Change::Move(1, 4)])
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#operators
+// graded: 3C after 3C.admit, chapter-3c.md#which-plans-may-start
 /// An operator without steps, or for a region without a known leader, is refused.
 fn an_operator_without_steps_or_leader_is_refused(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;
@@ -437,7 +437,7 @@ fn an_operator_without_steps_or_leader_is_refused(run: &mut World) -> Outcome {
     expect_taken(&mut pd, vec![Change::Transfer(2)])
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#operators
+// graded: 3C after 3C.admit, chapter-3c.md#which-plans-may-start
 /// A store gets at most `store_limit` new peers per minute, and loses at most as many.
 ///
 /// A refused operator uses up no store's limit.
@@ -521,7 +521,7 @@ fn regions_are_scattered(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.steps, chapter-3c.md#operators, since 0.1.4
+// graded: 3C after 3C.steps, chapter-3c.md#when-a-step-is-done, since 0.1.4
 /// A step that adds or promotes a voter is not done because its store has another voter.
 ///
 /// Hint: compare the peer's id, too.

@@ -21,7 +21,7 @@ fn an_operator_orders_its_step_until_it_is_done(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#operators, since 0.1.16
+// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up, since 0.1.16
 /// An operator's own changes of the peers do not cancel it.
 ///
 /// Hint: each of them raises `conf_ver`, also the current step's, before that step is done.
@@ -40,7 +40,7 @@ fn an_operator_is_not_cancelled_by_its_own_changes(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#operators, since 0.1.17
+// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up, since 0.1.17
 /// An operator continues after it has removed a peer.
 ///
 /// Hint: a removal raises `conf_ver`, as an addition does.
@@ -49,7 +49,7 @@ fn an_operator_is_not_cancelled_by_its_own_removal(run: &mut World) -> Outcome {
     expect_without_s3(run, [Step::Remove(3), Step::Transfer(2)], &Ok(order))
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#operators, since 0.1.17
+// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up, since 0.1.17
 /// An operator ends with `Cancel` if someone else has made the change of one of its later steps.
 ///
 /// The plan's earlier steps may rely on the peer that is gone.
@@ -85,7 +85,7 @@ fn an_operator_never_goes_back(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.16
+// graded: 3C after 3C.admit, chapter-3c.md#which-plans-may-start, since 0.1.16
 /// An operator for a region that has none is accepted, and then runs.
 fn an_accepted_operator_runs(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;

@@ -12,7 +12,7 @@ use crate::harness::scene::{expect_closed, expect_open, leader};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 3X after 3X.apply, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.apply, chapter-3a.md#enter-and-leave
 /// A change of one member takes effect in one step, in either type of entry.
 ///
 /// This is as safe as in stage 3A, and needs no joint configuration.

@@ -97,7 +97,7 @@ fn a_new_leader_ends_an_inherited_joint_configuration(run: &mut World) -> Outcom
     expect_works(&mut net, 4, why)
 }
 
-// graded: 3X after 3X.auto_leave, chapter-3a.md#a-joint-change-is-proposed
+// graded: 3X after 3X.auto_leave, chapter-3a.md#the-leader-must-stay
 /// A leader that is only in the old half hands over before the joint configuration ends.
 ///
 /// A voter of the old half can be elected in between. It must not propose leaving the joint

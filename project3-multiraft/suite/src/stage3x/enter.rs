@@ -14,7 +14,7 @@ use crate::harness::scene::{lead, leader};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 3X after 3X.enter, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.enter, chapter-3a.md#enter-and-leave
 /// After several changes, the configuration has exactly the specified voters, learners and old
 /// half.
 ///
@@ -84,7 +84,7 @@ fn the_old_half_still_counts(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3X after 3X.enter, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.enter, chapter-3a.md#enter-and-leave
 /// A voter that is to become a learner keeps its vote in the old half until the joint configuration
 /// ends.
 ///
@@ -103,7 +103,7 @@ fn a_demoted_voter_keeps_its_vote_in_the_old_half(run: &mut World) -> Outcome {
     expect::commit(&mut node, last, &format!("{why}, and then on n2"))
 }
 
-// graded: 3X after 3X.enter, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.enter, chapter-3a.md#enter-and-leave
 /// In a joint configuration, any change except the one that leaves it has no effect.
 ///
 /// This holds on every replica, if such a change ever gets into the log. With three groups at once,

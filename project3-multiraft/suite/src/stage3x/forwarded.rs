@@ -112,7 +112,7 @@ fn a_forwarded_change_is_pending_at_its_own_index(run: &mut World) -> Outcome {
     expect_changes(&mut node, &[Change::Many(the_move())], why)
 }
 
-// graded: 3X after 3X.sift, chapter-3a.md#a-joint-change-is-proposed, since 0.1.4
+// graded: 3X after 3X.sift, chapter-3a.md#the-leader-must-stay, since 0.1.4
 /// A leader does not accept a forwarded change that takes away its own vote.
 ///
 /// Another voter must take over first.

@@ -37,7 +37,7 @@ fn the_old_half_no_longer_counts(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 3X after 3X.leave, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.leave, chapter-3a.md#enter-and-leave
 /// When the joint configuration ends, a voter that was to become a learner is a learner.
 ///
 /// It stays a member, but has no vote.

@@ -12,7 +12,7 @@ use crate::harness::scene::{expect_works, leader, led_group, stranger};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 3X after 3X.propose, chapter-3a.md#joint-consensus
+// graded: 3X after 3X.propose, chapter-3a.md#enter-and-leave
 /// A change of several members is one log entry of its own type.
 ///
 /// Hint: `raw.propose_entry` with `EntryType::EntryConfChangeV2`.

@@ -10,7 +10,7 @@ use crate::harness::scene::{expect_works, led_group, stranger};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 3X after 3X.go, chapter-3a.md#a-joint-change-is-proposed
+// graded: 3X after 3X.go, chapter-3a.md#the-leader-must-stay
 /// A leader that would lose its vote hands over first, to a voter that stays.
 ///
 /// Otherwise it might be destroyed as soon as it has applied the last entry of the change. The
@@ -44,7 +44,7 @@ fn a_leader_that_loses_its_vote_hands_over_first(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3X after 3X.go, chapter-3a.md#a-joint-change-is-proposed
+// graded: 3X after 3X.go, chapter-3a.md#the-leader-must-stay
 /// A change in which no voter stays is refused and has no effect.
 ///
 /// No node could lead the group during the whole change. Such a change needs two steps.
@@ -65,7 +65,7 @@ fn at_least_one_voter_must_stay(run: &mut World) -> Outcome {
     net.expect_members(1, &[1, 2], &[], "then n2 was added, as a change of one member")
 }
 
-// graded: 3X after 3X.go, chapter-3a.md#a-joint-change-is-proposed, since 0.1.4
+// graded: 3X after 3X.go, chapter-3a.md#the-leader-must-stay, since 0.1.4
 /// A leader that would lose its vote hands over if any remaining voter can lead.
 ///
 /// Hint: if `can_lead` refuses one voter, ask it about the next one.

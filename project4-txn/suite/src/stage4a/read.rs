@@ -44,7 +44,7 @@ fn value(value: &[u8]) -> Fact {
     Fact::Bytes(ByteBuf::from(value.to_vec()))
 }
 
-// graded: 4A after 4A.seek_write, chapter-4a.md#finding-a-record
+// graded: 4A after 4A.seek_write, chapter-4a.md#versions-over-time
 /// A reader finds the lock of a key, no matter which transaction holds it.
 ///
 /// It never returns the lock of another key.
@@ -105,7 +105,7 @@ fn a_seek_stays_with_its_key(run: &mut World) -> Outcome {
     expect(&mut store, b"a", question, &Fact::Nothing, "its only record is from 2")
 }
 
-// graded: 4A after 4A.get_value, chapter-4a.md#values
+// graded: 4A after 4A.get_value, chapter-4a.md#versions-over-time
 /// A version is visible from the timestamp of its *commit* on.
 ///
 /// The timestamp at which it was written does not matter. At that time, the transaction could still

@@ -53,7 +53,7 @@ fn an_acknowledgement_raises_the_match_index(run: &mut World) -> Outcome {
     expect::that(matched == 4, "match of n2 should be 4", why, format!("it is {matched}"))
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication, since 0.1.16
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#how-much-to-send, since 0.1.16
 /// Once a member has accepted a probe, the leader sends it appends without waiting for answers.
 ///
 /// Hint: an acknowledgement ends the state `Probe`. See `become_replicate`.

@@ -10,7 +10,7 @@ use crate::harness::world::{Lab, ScriptedPeers, Setup, World, expect};
 
 holes::graded_tests!(RaftNode);
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+// graded: 2AB after 2AB.refused, chapter-2ab.md#how-much-to-send
 /// An append holds at most `max_size_per_msg` bytes of entries, but always at least one entry if
 /// any are missing.
 ///
@@ -44,7 +44,7 @@ fn an_append_carries_no_more_than_its_limit(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#how-much-to-send
 /// A leader has at most `max_inflight_msgs` unanswered appends to one follower.
 ///
 /// So a follower that does not answer uses only a limited amount of memory. When it answers, it

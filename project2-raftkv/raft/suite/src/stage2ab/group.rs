@@ -88,7 +88,7 @@ fn a_proposal_needs_a_majority(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#replication
+// graded: 2AB after 2AB.refused, chapter-2ab.md#how-much-to-send
 /// A follower that was cut off gets all missing entries when it is back, without a new proposal
 /// (section 5.3).
 ///

@@ -73,7 +73,7 @@ fn a_new_commit_index_is_sent_at_once(run: &mut Tester) -> Outcome {
     expect::some(&node.settle()?, "an append with commit=2", why, |m| m.commit == 2).map(drop)
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication, since 0.1.17
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#how-much-to-send, since 0.1.17
 /// An accepted probe starts a stream even if it does not raise the match index.
 ///
 /// A member that was unreachable may have missed nothing. Its next entries would otherwise wait for
@@ -118,7 +118,7 @@ fn the_commit_of_an_announced_entry_is_sent_at_once(run: &mut Tester) -> Outcome
     expect::some(&node.settle()?, "commit=2 for n3", why, |m| (m.to, m.commit) == (3, 2)).map(drop)
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication, since 0.1.4
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#how-much-to-send, since 0.1.4
 /// A leader sends a member entries until `max_inflight_bytes` bytes are unanswered.
 ///
 /// Without this limit, the appends to one slow member can fill the leader's memory.

@@ -50,7 +50,7 @@ fn an_acknowledgement_repeats_no_entries(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication, since 0.1.4
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#how-much-to-send, since 0.1.4
 /// An acknowledgement makes room for exactly as many appends as it covers.
 ///
 /// Earlier acknowledgements may be lost, and this one may arrive twice.

@@ -389,7 +389,7 @@ fn a_long_conflict_is_skipped_in_few_steps(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#how-much-to-send
 /// A follower that was reported as unreachable gets all missing entries when it is back.
 ///
 /// The transport reports that it cannot reach a follower. Unanswered appends are then lost. The

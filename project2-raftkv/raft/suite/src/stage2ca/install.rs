@@ -411,7 +411,7 @@ fn replication_continues_after_a_snapshot(run: &mut World) -> Outcome {
     })
 }
 
-// graded: 2CA after 2CA.log_restore, chapter-2c.md#the-followers-four-cases, since 0.1.13
+// graded: 2CA after 2CA.log_restore, chapter-2c.md#what-the-disk-still-has, since 0.1.13
 /// After a snapshot has replaced a longer log, new entries are not durable until they are written.
 ///
 /// The disk may still hold the old log's entries at their indexes.

@@ -250,7 +250,7 @@ fn after_a_snapshot_entries_follow(run: &mut World) -> Outcome {
     })
 }
 
-// graded: 2CA after 2CA.send_snapshot, chapter-2ab.md#replication, since 0.1.13
+// graded: 2CA after 2CA.send_snapshot, chapter-2ab.md#how-much-to-send, since 0.1.13
 /// When the transport reports that a snapshot has arrived, replication goes on even if the
 /// follower's answer is lost.
 ///

@@ -68,7 +68,7 @@ fn a_leader_with_a_quorum_stays_leader(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2X after 2X.check_quorum, chapter-2x.md#checkquorum
+// graded: 2X after 2X.check_quorum, chapter-2x.md#the-followers-promise
 /// A node that has heard from its leader within the minimum election timeout ignores vote requests
 /// (section 6; thesis 4.2.3).
 ///
@@ -107,7 +107,7 @@ fn a_follower_in_touch_with_its_leader_ignores_candidates(run: &mut World) -> Ou
     )
 }
 
-// graded: 2X after 2X.check_quorum, chapter-2x.md#checkquorum
+// graded: 2X after 2X.check_quorum, chapter-2x.md#the-followers-promise
 /// A node votes again when its leader has been silent for the minimum election timeout.
 ///
 /// Hint: use the *minimum* election timeout, not the random one.
@@ -132,7 +132,7 @@ fn a_follower_without_a_leader_listens_to_candidates(run: &mut World) -> Outcome
     expect::role(&mut node, Role::Follower, 7, &why)
 }
 
-// graded: 2X after 2X.check_quorum, chapter-2x.md#checkquorum
+// graded: 2X after 2X.check_quorum, chapter-2x.md#a-node-that-could-never-return
 /// A node with a higher term than the leader joins its group again.
 ///
 /// It may have raised its term while it was cut off. The others ignore its vote requests, so it

@@ -18,7 +18,7 @@ fn reads_alone(node: &mut Driver, context: &[u8]) -> Outcome<bool> {
     Ok(node.reads > before)
 }
 
-// graded: 2X after 2X.lease, chapter-2x.md#leases, since 0.1.4
+// graded: 2X after 2X.lease, chapter-2x.md#when-the-leaders-clock-stops, since 0.1.4
 /// A lease ends by the driver's clock, even if no tick arrives.
 ///
 /// A paused process gets no ticks, while the other nodes elect a new leader.

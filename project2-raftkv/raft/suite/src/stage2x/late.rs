@@ -22,7 +22,7 @@ fn with_leases() -> Setup {
     Setup::new(1, 3).with(|c| (c.check_quorum, c.lease_read) = (true, true))
 }
 
-// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum, since 0.1.4
+// graded: 2X after 2X.pre_vote, chapter-2x.md#counting-the-answers, since 0.1.4
 /// A pre-campaign does not count the answers that an earlier one has recorded.
 ///
 /// Hint: `pre_campaign` clears `votes`.
@@ -37,7 +37,7 @@ fn each_pre_campaign_counts_from_zero(run: &mut World) -> Outcome {
     expect::role(&mut node, Role::PreCandidate, 5, why)
 }
 
-// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum, since 0.1.4
+// graded: 2X after 2X.pre_vote, chapter-2x.md#counting-the-answers, since 0.1.4
 /// A pre-candidate does not count votes of its last real campaign.
 ///
 /// Votes and pre-votes together are not a majority: the term could get two leaders.
@@ -57,7 +57,7 @@ fn a_pre_candidate_ignores_late_votes(run: &mut World) -> Outcome {
     expect::role(&mut node, Role::PreCandidate, 6, why)
 }
 
-// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum, since 0.1.4
+// graded: 2X after 2X.pre_vote, chapter-2x.md#counting-the-answers, since 0.1.4
 /// Pre-votes change nothing on a node that has found a leader since it asked.
 ///
 /// Hint: check the role before you count.
@@ -73,7 +73,7 @@ fn a_follower_ignores_late_pre_votes(run: &mut World) -> Outcome {
     expect::role(&mut node, Role::Follower, 5, why)
 }
 
-// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum, since 0.1.4
+// graded: 2X after 2X.pre_vote, chapter-2x.md#the-voters-answer, since 0.1.4
 /// A node that grants a pre-vote keeps its election timer running.
 ///
 /// Hint: a pre-vote changes nothing on the voter.
@@ -89,7 +89,7 @@ fn a_granted_pre_vote_does_not_restart_the_election_timer(run: &mut World) -> Ou
     expect::role(&mut node, Role::PreCandidate, 5, why)
 }
 
-// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum, since 0.1.4
+// graded: 2X after 2X.pre_vote, chapter-2x.md#counting-the-answers, since 0.1.4
 /// With PreVote, each election timeout starts one pre-campaign.
 ///
 /// Hint: `tick_election` (stage 2AA) uses `usual_campaign`.
@@ -106,7 +106,7 @@ fn a_pre_candidate_asks_once_per_timeout(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum, since 0.1.4
+// graded: 2X after 2X.pre_vote, chapter-2x.md#the-voters-answer, since 0.1.4
 /// The refusal of a pre-vote carries the voter's own term.
 ///
 /// The candidate adopts the term of a refusal. With the term of its request, it would depose the
@@ -139,7 +139,7 @@ fn learners_do_not_keep_a_leader_in_office(run: &mut World) -> Outcome {
     )
 }
 
-// graded: 2X after 2X.check_quorum, chapter-2x.md#checkquorum, since 0.1.4
+// graded: 2X after 2X.check_quorum, chapter-2x.md#the-followers-promise, since 0.1.4
 /// With leases, a node grants no vote right after a restart.
 ///
 /// A lease may depend on a heartbeat that it answered before the restart.

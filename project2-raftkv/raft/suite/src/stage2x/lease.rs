@@ -57,7 +57,7 @@ fn a_lease_read_needs_no_messages(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2X after 2X.lease, chapter-2x.md#leases
+// graded: 2X after 2X.lease, chapter-2x.md#what-else-a-lease-needs
 /// A lease allows no read until an entry of the leader's own term is committed (section 8).
 ///
 /// A lease means that there is no other leader. It does not mean that this leader knows the group's

@@ -89,7 +89,7 @@ fn a_majority_of_pre_votes_starts_the_election(run: &mut World) -> Outcome {
     expect::role(&mut node, Role::Follower, 7, "n2 said no in term 7, which `meet_term` adopts")
 }
 
-// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+// graded: 2X after 2X.pre_vote, chapter-2x.md#the-voters-answer
 /// A node that grants a pre-vote changes neither its term nor its vote, and may grant it to several
 /// nodes.
 ///
@@ -125,7 +125,7 @@ fn granting_a_pre_vote_changes_neither_term_nor_vote(run: &mut World) -> Outcome
     )
 }
 
-// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+// graded: 2X after 2X.pre_vote, chapter-2x.md#the-voters-answer
 /// A pre-vote is granted only to a node whose log is up to date, like a vote (section 5.4.1).
 ///
 /// Hint: use one function for both.
@@ -161,7 +161,7 @@ fn a_pre_vote_is_refused_for_an_outdated_log(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+// graded: 2X after 2X.pre_vote, chapter-2x.md#the-voters-answer
 /// A voter grants a pre-vote for its own current term only if it could also vote for that node in
 /// this term.
 ///
@@ -199,7 +199,7 @@ fn a_pre_vote_for_the_current_term_respects_the_vote(run: &mut World) -> Outcome
     Ok(())
 }
 
-// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+// graded: 2X after 2X.pre_vote, chapter-2x.md#counting-the-answers
 /// A pre-candidate becomes a follower in its own term when a majority has refused it.
 ///
 /// Hint: count the refusals, too.
@@ -215,7 +215,7 @@ fn a_majority_of_refusals_ends_the_pre_vote(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+// graded: 2X after 2X.pre_vote, chapter-2x.md#counting-the-answers
 /// Answers to a pre-vote do not count as votes in the real election.
 ///
 /// The answers may arrive after the real election has begun. A node that granted a pre-vote may
@@ -241,7 +241,7 @@ fn a_late_pre_vote_answer_is_not_a_vote(run: &mut World) -> Outcome {
     expect::role(&mut node, Role::Leader, 3, &format!("{why}; then n2 and n3 granted their votes"))
 }
 
-// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum
+// graded: 2X after 2X.pre_vote, chapter-2x.md#counting-the-answers
 /// A pre-candidate that hears from a leader of its own term follows that leader.
 ///
 /// Hint: handle it like a candidate.

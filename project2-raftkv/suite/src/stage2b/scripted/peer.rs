@@ -265,7 +265,7 @@ fn a_task_counts_all_written_bytes(run: &mut Tester<'_>) -> Outcome {
     )
 }
 
-// graded: 2B after 2B.applied, since 0.1.4, chapter-2b.md#the-fate-of-a-proposal
+// graded: 2B after 2B.applied, since 0.1.4, chapter-2b.md#writers-first-readers-later
 /// The node learns the last applied index.
 ///
 /// In project 3, a leader refuses a membership change until the previous one is applied.
@@ -282,7 +282,7 @@ fn the_node_learns_the_applied_index(run: &mut Tester<'_>) -> Outcome {
     )
 }
 
-// graded: 2B after 2B.applied, since 0.1.4, chapter-2b.md#the-fate-of-a-proposal
+// graded: 2B after 2B.applied, since 0.1.4, chapter-2b.md#writers-first-readers-later
 /// The store gets the outcomes of all applied admin commands, in their order.
 ///
 /// Otherwise no log is ever truncated, and no region split.

@@ -65,7 +65,7 @@ fn a_write_is_answered_when_it_is_applied(run: &mut Tester<'_>) -> Outcome {
     )
 }
 
-// graded: 2B after 2B.applied, since 0.1.16, chapter-2b.md#the-fate-of-a-proposal
+// graded: 2B after 2B.applied, since 0.1.16, chapter-2b.md#writers-first-readers-later
 /// A peer knows up to which index readers can see its data.
 ///
 /// Reads wait for this index.
