@@ -105,11 +105,15 @@ impl<N: MembershipNode> MultiStore<N> {
         !self.is_writing_data() && self.replicas.values().all(is_applied)
     }
 
-    /// Returns true if this store leads a region whose last entry is not committed yet.
+    /// Returns true if this store leads a region whose last entry is not committed yet, or holds a
+    /// request that is not in a log yet, as it does during an election.
     #[cfg(feature = "server")]
-    pub(super) fn awaits_followers(&self) -> bool {
-        let mut all = self.replicas.values().map(|replica| replica.peer.status());
-        all.any(|status| status.is_leader() && status.committed < status.last_index)
+    pub(super) fn awaits_majority(&self) -> bool {
+        self.replicas.values().any(|replica| {
+            let status = replica.peer.status();
+            let has_uncommitted = status.is_leader() && status.committed < status.last_index;
+            has_uncommitted || !replica.retries.is_empty()
+        })
     }
 
     /// Gives each region that has cached entries an equal share.

@@ -175,7 +175,7 @@ impl Driver {
             // Writes wait for a whole scan, but not for a whole count, which reads all regions.
             is_busy: is_scanning || self.store.is_writing_data(),
             is_synced: !has_reader && self.store.is_synced(),
-            awaits_followers: self.store.awaits_followers(),
+            awaits_majority: self.store.awaits_majority(),
         };
         self.intake.tick(room, progress);
         if self.intake.holds_writes() {

@@ -82,14 +82,14 @@ pub(super) struct Progress {
     /// True if they are in the data's file and their old pages are free, except for those that may
     /// still wait for another follower.
     pub(super) is_synced: bool,
-    /// True if a proposal of this store is not committed yet.
-    pub(super) awaits_followers: bool,
+    /// True if a proposal of this store is not committed yet, or still waits for a leader.
+    pub(super) awaits_majority: bool,
 }
 
 impl Progress {
     /// The progress of a store that has nothing to wait for.
     pub(super) const DONE: Progress =
-        Progress { is_busy: false, is_synced: true, awaits_followers: false };
+        Progress { is_busy: false, is_synced: true, awaits_majority: false };
 }
 
 /// The writes that a store has accepted, but may not have on its disk yet.
@@ -122,7 +122,7 @@ impl Intake {
         self.ticks += 1;
         self.room = room;
         let has_given_up = self.ticks - self.last_open >= SYNC_TICKS;
-        if !progress.awaits_followers || has_given_up {
+        if !progress.awaits_majority || has_given_up {
             self.pending = self.pending.saturating_add(std::mem::take(&mut self.proposed));
         }
         if progress.is_synced || has_given_up {

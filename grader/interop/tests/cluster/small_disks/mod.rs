@@ -3,8 +3,10 @@
 pub(crate) mod disks;
 mod seeded;
 
+use interop::process::Signal;
 use interop::wait::until;
 use proto::kvrpcpb::{Context, DiskFullOpt, Mutation, PessimisticLockRequest, RawPutRequest};
+use tempfile::NamedTempFile;
 
 use disks::{MIB, RESERVE, SmallDisks, call, keys, prewrite, written};
 
@@ -71,26 +73,51 @@ async fn the_log_does_not_use_up_the_disk() {
 
 #[tokio::test]
 async fn scattered_deletes_do_not_use_up_the_disk() {
-    delete_scattered_keys("").await;
+    let Some((mut disks, _config)) = loaded_store("").await else { return };
+    disks.restart(0);
+    disks.leave_and_wait(0, 30).await;
+    delete_scattered_keys(disks).await;
 }
 
 #[tokio::test]
 async fn a_lower_reserve_does_not_let_scattered_deletes_use_up_the_disk() {
-    delete_scattered_keys("reserve-mib = 7").await;
+    let Some((mut disks, _config)) = loaded_store("reserve-mib = 7").await else { return };
+    disks.restart(0);
+    disks.leave_and_wait(0, 30).await;
+    delete_scattered_keys(disks).await;
 }
 
-/// Restarts a store with this `config`, leaves it 30 MiB, and deletes keys on more pages than that.
-async fn delete_scattered_keys(config: &str) {
-    let file = tempfile::NamedTempFile::new().unwrap();
+#[tokio::test]
+async fn deletes_that_wait_for_an_election_do_not_use_up_the_disk() {
+    let Some((mut disks, _config)) = loaded_store("reserve-mib = 7").await else { return };
+    // After a kill, the deletes would also wait for the entries that the store applies again.
+    disks.cluster.store(0).signal(Signal::TERM);
+    until("the end of the store", async || disks.cluster.has_ended(0).then_some(())).await;
+    // A start frees the spare, which would add to the space that is left.
+    std::fs::write(disks.cluster.disk(0).join("spare"), "tiny").unwrap();
+    disks.leave(0, 60);
+    disks.cluster.revive(0);
+    delete_scattered_keys(disks).await;
+}
+
+/// The number of keys in a [`loaded_store`]. Their pages take 47 MiB.
+const LOADED: usize = 48_000;
+
+/// Starts and fills a store. Its next start reads this `config` from the returned file.
+async fn loaded_store(config: &str) -> Option<(SmallDisks, NamedTempFile)> {
+    let file = NamedTempFile::new().unwrap();
     let flags = ["--log-mib", "1", "--config", file.path().to_str().unwrap()];
-    let Some(mut disks) = SmallDisks::start(1, &flags).await else { return };
-    let all = keys(0..48_000, 0);
-    for batch in all.chunks(1000) {
+    let disks = SmallDisks::start(1, &flags).await?;
+    for batch in keys(0..LOADED, 0).chunks(1000) {
         disks.raw(batch, Some(&[7; 900])).await.unwrap();
     }
     std::fs::write(&file, config).unwrap();
-    disks.restart(0);
-    disks.leave_and_wait(0, 30).await;
+    Some((disks, file))
+}
+
+/// Deletes keys on all pages of a [`loaded_store`] that has just restarted.
+async fn delete_scattered_keys(mut disks: SmallDisks) {
+    let all = keys(0..LOADED, 0);
     for first in 0..2 {
         // Each of these keys is on another page.
         let scattered: Vec<_> = all[first..].iter().step_by(4).cloned().collect();
@@ -247,7 +274,7 @@ async fn marked_puts_are_taken_down_to_the_floor() {
 
 #[tokio::test]
 async fn a_lower_reserve_lets_refused_deletes_through() {
-    let config = tempfile::NamedTempFile::new().unwrap();
+    let config = NamedTempFile::new().unwrap();
     let flags = ["--config", config.path().to_str().unwrap()];
     let Some(mut disks) = SmallDisks::start(1, &flags).await else { return };
     disks.leave(0, 24);

@@ -17,8 +17,8 @@ const SHORT: Room =
     Room { level: Some(Shortage::Floor), is_tight: true, bytes: 8 * MIB, reusable: 0 };
 const FULL: Room = Room { level: Some(Shortage::Full), bytes: 0, ..SHORT };
 
-const WRITING: Progress = Progress { is_busy: true, is_synced: false, awaits_followers: false };
-const AWAITING: Progress = Progress { awaits_followers: true, ..Progress::DONE };
+const WRITING: Progress = Progress { is_busy: true, is_synced: false, awaits_majority: false };
+const AWAITING: Progress = Progress { awaits_majority: true, ..Progress::DONE };
 
 fn deletes(cf: &'static str, keys: u32) -> RaftCmdRequest {
     let delete = |n| Modify::Delete { cf, key: format!("x{n}").into_bytes() };
@@ -84,7 +84,7 @@ fn a_proposal_holds_entries_from_its_commit_until_its_sync() {
 
 #[test]
 fn a_region_without_a_majority_does_not_hold_writes_forever() {
-    for progress in [AWAITING, Progress { awaits_followers: true, ..WRITING }] {
+    for progress in [AWAITING, Progress { awaits_majority: true, ..WRITING }] {
         let mut intake = Intake::new(SHORT);
         intake.propose(&large());
         for _ in 0..SYNC_TICKS {
