@@ -3,9 +3,9 @@
 //! Official TiKV clients talk to the servers of this course, so both must agree on every byte. On
 //! the wire, a protobuf message is a list of *field numbers* with values. Names and comments are
 //! not sent. So the comments in `proto/` are our own. Every package, message, field number and enum
-//! value is the same as in TiKV (`kvproto`, and raft-rs for [`eraftpb`]). Fields that the four
-//! projects do not use are left out, and their numbers are `reserved`. A receiver skips fields that
-//! it does not know. The few parts that only our servers exchange are marked "our own".
+//! value is the same as in TiKV's `kvproto`. Fields that the four projects do not use are left out,
+//! and their numbers are `reserved`. A receiver skips fields that it does not know. The few parts
+//! that only our servers exchange are marked "our own".
 //!
 //! `grader/interop` compares these messages with the official types. The rows of etcd and of health
 //! are exceptions: etcd and gRPC define those packages, and the test compares with encoded bytes of
