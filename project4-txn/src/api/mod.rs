@@ -172,7 +172,7 @@ impl<S: Storage> TxnApi<S> {
 
     /// Refuses to lock keys for a transaction that started at or before the GC safe point. The
     /// transaction may have been rolled back, and its rollback record may have been collected.
-    /// Check again after the reader is open, because a collection may run during any wait.
+    /// Check after the reader is open, because a collection may run during any wait.
     ///
     /// # Errors
     /// `abort`, if the transaction started at or below the safe point.

@@ -33,14 +33,33 @@ enum RollbackStep {
 
 impl<S: Storage> TxnApi<S> {
     /// Phase one of a commit. Async commit and one-phase commit wait until the region's `max_ts` is
-    /// in sync.
+    /// in sync. They may have committed the transaction in an earlier attempt, so they are refused
+    /// only if the keys show no such attempt.
     ///
     /// # Errors
     /// `errors`: see [`commands::prewrite`]. `abort`, for a transaction that is not above the GC
     /// safe point. Errors of the storage.
     pub async fn kv_prewrite(&self, request: PrewriteRequest) -> Result<PrewriteResponse> {
+        self.prewrite(request, false).await
+    }
+
+    /// Works like [`TxnApi::kv_prewrite`], but looks for an earlier attempt before it refuses an
+    /// ordinary prewrite, too. Servers need that: after a split, official clients repeat a one-phase
+    /// commit as ordinary prewrites, and do not wait for a lock that they meet.
+    #[cfg(feature = "server")]
+    pub(crate) async fn prewrite_as_tikv(
+        &self,
+        request: PrewriteRequest,
+    ) -> Result<PrewriteResponse> {
+        self.prewrite(request, true).await
+    }
+
+    async fn prewrite(
+        &self,
+        request: PrewriteRequest,
+        may_have_committed: bool,
+    ) -> Result<PrewriteResponse> {
         check_prewrite(&request)?;
-        self.check_age(request.start_version)?;
         self.wait_for_horizon(request.start_version.max(request.for_update_ts)).await?;
         let context = context(request.context.as_ref());
         if request.use_async_commit || request.try_one_pc {
@@ -48,14 +67,18 @@ impl<S: Storage> TxnApi<S> {
         }
         let keys = request.mutations.iter().map(|mutation| &mutation.key);
         self.execute(&context, keys, |reader| {
-            self.read_in_prewrite(&request)?;
-            commands::prewrite(reader, &request, None)
+            let checked = self.read_in_prewrite(&request);
+            let attempt = checked.and_then(|()| commands::prewrite(reader, &request, None));
+            if may_have_committed {
+                return commands::unless_repeated(reader, &request, attempt);
+            }
+            attempt
         })
         .await
     }
 
     /// Registers the read of a prewrite that checks whether keys exist. Refuses a transaction that
-    /// the safe point has passed in the meantime.
+    /// is not above the safe point.
     fn read_in_prewrite(&self, request: &PrewriteRequest) -> Result<()> {
         let (start, at) = (request.start_version, request.for_update_ts);
         self.check_age(start)?;

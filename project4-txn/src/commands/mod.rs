@@ -24,6 +24,7 @@
 //! | `isolation.rs` | these reads with the isolation level *read committed* |
 //! | `prewrite.rs` | Prewrite |
 //! | `prewrite/`, `prewrite_pessimistic.rs` | its extensions, such as async commit |
+//! | `repeat.rs` | a Prewrite whose first answer was lost |
 //! | `commit.rs` | Commit |
 //! | `rollback.rs` | BatchRollback, Cleanup |
 //! | `rollback/pessimistic.rs` | PessimisticRollback |
@@ -59,6 +60,7 @@ mod pessimistic;
 mod portion;
 mod prewrite;
 mod prewrite_pessimistic;
+mod repeat;
 mod resolve;
 mod rollback;
 mod scan;
@@ -79,6 +81,7 @@ pub(crate) use pessimistic::is_fair;
 pub use pessimistic::{Locking, pessimistic_lock, reads_values};
 pub use portion::{PORTION_BYTES, PORTION_KEYS, entry_len};
 pub use prewrite::{keys_read, prewrite};
+pub(crate) use repeat::unless_repeated;
 pub use resolve::{FoundLocks, find_locks, locks_from, resolve_lock, scan_lock};
 pub use rollback::{batch_rollback, cleanup, pessimistic_rollback};
 pub use scan::{scan, scan_range};

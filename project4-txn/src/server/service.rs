@@ -281,7 +281,8 @@ impl<S: Storage> Tikv for TxnService<S> {
     async fn kv_prewrite(&self, request: Request<PrewriteRequest>) -> Answer<PrewriteResponse> {
         let asked = request.get_ref();
         let txn = self.writing(asked.start_version, |on| Refusal::of_prewrite(on, asked));
-        self.write(Part::Transactions, request, |r| async move { txn.kv_prewrite(r).await }).await
+        let prewrite = |r| async move { txn.prewrite_as_tikv(r).await };
+        self.write(Part::Transactions, request, prewrite).await
     }
 
     async fn kv_commit(&self, request: Request<CommitRequest>) -> Answer<CommitResponse> {

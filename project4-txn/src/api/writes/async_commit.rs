@@ -14,6 +14,7 @@ use standalone::Storage;
 use crate::api::checks::can_be_locked;
 use crate::api::{TxnApi, context, is_indefinite};
 use crate::commands::{self, Decided};
+use crate::concurrency::MemoryLocks;
 use crate::mvcc::{Lock, LockKind};
 use crate::{Result, TimeStamp};
 
@@ -25,33 +26,24 @@ impl<S: Storage> TxnApi<S> {
         context: &Context,
         request: &PrewriteRequest,
     ) -> Result<PrewriteResponse> {
-        let keys = || request.mutations.iter().map(|mutation| &mutation.key[..]);
         loop {
             self.wait_until_synced(context.region_id).await?;
             let mut promised = None;
             let result = self
-                .execute(context, keys(), |reader| {
+                .execute(context, keys(request), |reader| {
                     // Check again now that the reader has a term: the leader may have changed
                     // during the wait.
                     if !self.concurrency.is_synced(context.region_id) {
                         return Ok(Decided::only(None));
                     }
-                    self.read_in_prewrite(request)?;
-                    let start_ts = TimeStamp::new(request.start_version);
-                    let (primary, ttl) = (&request.primary_lock, request.lock_ttl);
-                    let lock = Lock::new(LockKind::Put, primary, start_ts, ttl);
-                    let floor = request
-                        .start_version
-                        .max(request.for_update_ts)
-                        .saturating_add(1)
-                        .max(request.min_commit_ts);
-                    let locks = self.concurrency.promise(floor.into(), lock, keys());
-                    let chosen = locks.min_commit_ts();
-                    promised = Some(locks);
-                    // Above the client's limit, the transaction continues as an ordinary one.
-                    let allowed =
-                        request.max_commit_ts == 0 || chosen.get() <= request.max_commit_ts;
-                    let decided = commands::prewrite(reader, request, allowed.then_some(chosen))?;
+                    let attempt = self.read_in_prewrite(request).and_then(|()| {
+                        let chosen = promised.insert(self.promise(request)).min_commit_ts();
+                        // Above the client's limit, the transaction continues as an ordinary one.
+                        let allowed =
+                            request.max_commit_ts == 0 || chosen.get() <= request.max_commit_ts;
+                        commands::prewrite(reader, request, allowed.then_some(chosen))
+                    });
+                    let decided = commands::unless_repeated(reader, request, attempt)?;
                     Ok(Decided::new(decided.modifies, Some(decided.response)))
                 })
                 .await;
@@ -63,6 +55,15 @@ impl<S: Storage> TxnApi<S> {
                 return Ok(response);
             }
         }
+    }
+
+    /// Chooses the lowest commit timestamp of a request, and takes memory locks on its keys.
+    fn promise(&self, request: &PrewriteRequest) -> MemoryLocks {
+        let start_ts = TimeStamp::new(request.start_version);
+        let lock = Lock::new(LockKind::Put, &request.primary_lock, start_ts, request.lock_ttl);
+        let last_read = request.start_version.max(request.for_update_ts);
+        let floor = last_read.saturating_add(1).max(request.min_commit_ts);
+        self.concurrency.promise(floor.into(), lock, keys(request))
     }
 
     /// Checks whether an async-commit transaction has locked all of these keys: see
@@ -84,4 +85,8 @@ impl<S: Storage> TxnApi<S> {
         })
         .await
     }
+}
+
+fn keys(request: &PrewriteRequest) -> impl Iterator<Item = &[u8]> {
+    request.mutations.iter().map(|mutation| &mutation.key[..])
 }

@@ -75,7 +75,8 @@ fn every_lock_of_another_transaction_blocks_a_prewrite(run: &mut World) -> Outco
 // graded: 4B after 4B.prewrite, since 0.1.4, chapter-4b.md#prewrite
 /// A prewrite reports another transaction's lock before it looks at any record.
 ///
-/// The tests with a model expect this order.
+/// The tests with a model expect this order. TiKV differs: it looks for the transaction's own commit
+/// before it reports a lock. Here the given `commands/repeat.rs` does that, where a client needs it.
 fn a_lock_is_reported_before_any_record(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for record in

@@ -86,6 +86,66 @@ func lostAnswer(kind kind, from, to, lost string) func(*stage) error {
 	}
 }
 
+// nextLock loses the answer to a one-phase commit, and lets the next transaction lock one of its
+// keys. Then the client sends the prewrite again. After a split, it sends two ordinary ones.
+func nextLock(kind kind, splits bool) func(*stage) error {
+	return func(s *stage) error {
+		txn, err := s.open(kind, values{"a": "100", "c": "0"})
+		if err != nil {
+			return err
+		}
+		if kind.pessimistic {
+			if err := s.lock(txn, "a", "c"); err != nil {
+				return fmt.Errorf("lock: %w", err)
+			}
+		}
+		committed, locked := newEvent(), newEvent()
+		intercept(txn, func(c call) answer {
+			result := c.send()
+			if c.Type != tikvrpc.CmdPrewrite || !result.succeeded() || result.fellBack() {
+				return result
+			}
+			if !committed.fire() {
+				return result
+			}
+			s.await(locked)
+			s.lost.Add(1)
+			return answer{err: errLost}
+		})
+		after := values{"a": "50", "c": "50"}
+		commit := inBackground(func() error {
+			_, err := s.commit(txn, after)
+			return err
+		})
+		select {
+		case <-committed.done:
+		case err := <-commit:
+			if err != nil {
+				return err
+			}
+			return fmt.Errorf("%w: the client has committed in two phases", errTooSlow)
+		}
+
+		if splits {
+			if err := s.split("b"); err != nil {
+				return err
+			}
+		}
+		next, err := s.begin(pessimistic)
+		if err != nil {
+			return err
+		}
+		if err := s.lock(next, "c"); err != nil {
+			return fmt.Errorf("the next lock: %w", err)
+		}
+		locked.fire()
+		if err := errors.Join(<-commit, next.Rollback()); err != nil {
+			return fmt.Errorf("the transaction is committed, but the client reports: %w", err)
+		}
+		return s.expect("after the commit", after)
+	}
+}
+
 // excuseFallBack judges a prewrite that asked for two phases. That is right if it came too late.
 func (s *stage) excuseFallBack(maxCommitTS uint64) error {
 	now, err := s.now()

@@ -108,6 +108,8 @@ var (
 	pessimistic = kind{name: "pessimistic", pessimistic: true}
 	asyncCommit = kind{name: "async commit", async: true}
 	onePhase    = kind{name: "one phase", onePhase: true}
+
+	lockedOnePhase = kind{name: "pessimistic one phase", pessimistic: true, onePhase: true}
 )
 
 func (s *stage) begin(kind kind) (*transaction.KVTxn, error) {
