@@ -49,3 +49,20 @@ pub fn check_context(context: &Context, cluster: u64) -> Result<()> {
         )),
     }
 }
+
+/// Checks that a request is meant for this `store`. If either store id is 0, they are not compared.
+///
+/// # Errors
+/// [`Error::Region`] with `store_not_match`: the other store once had this address. Clients look up
+/// its address again after this error, but not after `not_leader`.
+pub fn check_store(context: &Context, store: u64) -> Result<()> {
+    let wanted = context.peer.map_or(0, |peer| peer.store_id);
+    if wanted == 0 || store == 0 || wanted == store {
+        return Ok(());
+    }
+    let message =
+        format!("this is store {store}, but the request is for store {wanted}: ask PD again");
+    let store_not_match = Some(StoreNotMatch { request_store_id: wanted, actual_store_id: store });
+    let error = errorpb::Error { message, store_not_match, ..Default::default() };
+    Err(Error::Region(Box::new(error)))
+}

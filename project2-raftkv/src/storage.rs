@@ -21,7 +21,7 @@ use std::sync::RwLock;
 
 use proto::kvrpcpb::Context;
 use proto::raft_cmdpb::RaftRequestHeader;
-use standalone::fields::check_context;
+use standalone::fields::{check_context, check_store};
 use standalone::{Error, Modify, Storage};
 
 use crate::callback::callback;
@@ -43,6 +43,8 @@ pub struct RaftStorage<I> {
     inbox: I,
     /// The cluster's id, or 0 if requests for any cluster are served.
     cluster: u64,
+    /// The store's id, or 0 if requests for any store are served.
+    store: u64,
     /// The level and the text for refusals, while the store is short of space.
     shortage: RwLock<Option<(Shortage, String)>>,
 }
@@ -50,13 +52,28 @@ pub struct RaftStorage<I> {
 impl<I: Inbox> RaftStorage<I> {
     /// Creates the storage of the store behind this inbox.
     pub fn new(inbox: I) -> Self {
-        RaftStorage { inbox, cluster: 0, shortage: RwLock::default() }
+        RaftStorage { inbox, cluster: 0, store: 0, shortage: RwLock::default() }
     }
 
     /// Refuses requests that name another cluster.
     #[must_use]
     pub fn in_cluster(self, cluster: u64) -> Self {
         RaftStorage { cluster, ..self }
+    }
+
+    /// Refuses requests that name another store.
+    #[must_use]
+    pub fn on_store(self, store: u64) -> Self {
+        RaftStorage { store, ..self }
+    }
+
+    /// Checks the context of a request. Reads and writes do this by themselves.
+    ///
+    /// # Errors
+    /// The errors of [`check_context`] and [`check_store`].
+    pub fn check(&self, context: &Context) -> Result<(), Error> {
+        check_context(context, self.cluster)?;
+        check_store(context, self.store)
     }
 }
 
@@ -81,7 +98,7 @@ impl<I: Inbox> Storage for RaftStorage<I> {
     type Reader = RegionReader;
 
     async fn write(&self, context: &Context, batch: Vec<Modify>) -> Result<(), Error> {
-        check_context(context, self.cluster)?;
+        self.check(context)?;
         if let Some(refusal) = self.refusal_of_batch(context, &batch) {
             // Only the leader may refuse. Any other peer sends the client on.
             return self.reader(context).await.and(Err(refusal));
@@ -94,7 +111,7 @@ impl<I: Inbox> Storage for RaftStorage<I> {
     }
 
     async fn reader(&self, context: &Context) -> Result<RegionReader, Error> {
-        check_context(context, self.cluster)?;
+        self.check(context)?;
         let (callback, granted) = callback();
         self.inbox.send(Request::Read(header(context), callback)).await;
         Ok(granted.await.unwrap_or_else(|| Err(unknown()))?)

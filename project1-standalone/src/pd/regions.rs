@@ -7,7 +7,7 @@ use proto::kvrpcpb::Context;
 use proto::metapb::Region;
 
 use crate::engine::{CfName, Direction};
-use crate::fields::check_context;
+use crate::fields::{check_context, check_store};
 use crate::keys::{self, KeyRange, RAW_PREFIX};
 use crate::storage::{DynCursor, StorageReader};
 use crate::{Error, Modify, Result, Storage};
@@ -49,6 +49,9 @@ impl<S: Storage> SoloRegions<S> {
     /// Returns the region that a request is for, or a region error.
     fn region_of(&self, context: &Context) -> Result<&Region> {
         check_context(context, self.cluster)?;
+        // Every region has one peer, which is on this store.
+        let own = self.regions.first().and_then(|region| region.peers.first());
+        check_store(context, own.map_or(0, |peer| peer.store_id))?;
         let id = if context.region_id == 0 { DEFAULT_REGION } else { context.region_id };
         let Some(region) = self.regions.iter().find(|region| region.id == id) else {
             return Err(region_error(

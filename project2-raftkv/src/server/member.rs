@@ -152,7 +152,8 @@ impl Member {
             me: config.id,
             views: watched,
         };
-        let storage = Arc::new(RaftStorage::new(inputs.clone()).in_cluster(topology.cluster));
+        let storage = RaftStorage::new(inputs.clone()).in_cluster(topology.cluster);
+        let storage = Arc::new(storage.on_store(config.id));
         let pd = with_etcd(MemberPd::new(topology, inputs.clone(), stop.clone()));
         let raw = RawApi::new(storage, Latches::new(), Arc::new(SystemClock));
         let raw = TikvService::new(raw).with_stop(stop.clone());

@@ -12,6 +12,7 @@ use futures_util::stream::FuturesUnordered;
 use multiraft::raftstore::server::Pd;
 use proto::deadlock::WaitForEntry;
 use proto::kvrpcpb::{Context, GetLockWaitInfoRequest};
+use proto::metapb::{Peer, Store};
 use proto::pdpb::GetAllStoresRequest;
 use proto::tikvpb::tikv_client::TikvClient;
 use standalone::server::{MAX_REQUEST_LEN, Stop};
@@ -26,8 +27,15 @@ const EVERY: Duration = Duration::from_millis(150);
 /// The time limit for one call.
 const CALL: Duration = Duration::from_millis(500);
 
-/// Connections to the other stores, by their addresses.
-type Stores = BTreeMap<String, TikvClient<Channel>>;
+/// The other stores, by their ids.
+type Stores = BTreeMap<u64, Other>;
+
+struct Other {
+    address: String,
+    client: TikvClient<Channel>,
+    /// True if another store has sent the last answer from this address.
+    is_misdirected: bool,
+}
 
 /// Breaks the cycles whose youngest transaction waits on the store `me`, until it stops.
 pub(super) async fn detect(waits: LockWaits, pd: Pd, me: u64, stop: Stop) {
@@ -39,11 +47,11 @@ pub(super) async fn detect(waits: LockWaits, pd: Pd, me: u64, stop: Stop) {
             continue;
         }
         // Without the scheduler, the last list of stores is still good.
-        if let Some(listed) = other_stores(&pd, me, &stores).await {
-            stores = listed;
+        if let Some(listed) = list(&pd).await {
+            update(&mut stores, listed.into_iter().filter(|store| store.id != me), &pd);
         }
-        let ask = |store: &TikvClient<Channel>| edges_of(store.clone(), pd.cluster());
-        let mut answers: FuturesUnordered<_> = stores.values().map(ask).collect();
+        let mut answers: FuturesUnordered<_> =
+            stores.iter_mut().map(|(&id, store)| store.edges(id, &pd)).collect();
         let mut foreign = Vec::new();
         while let Some(edges) = answers.next().await {
             foreign.extend(edges.unwrap_or_default());
@@ -52,25 +60,50 @@ pub(super) async fn detect(waits: LockWaits, pd: Pd, me: u64, stop: Stop) {
     }
 }
 
-/// Asks the scheduler for the other stores. Reuses the `known` connections.
-async fn other_stores(pd: &Pd, me: u64, known: &Stores) -> Option<Stores> {
+/// Asks the scheduler for all stores.
+async fn list(pd: &Pd) -> Option<Vec<Store>> {
     let ask = GetAllStoresRequest { header: Some(pd.header()), exclude_tombstone_stores: true };
     let asking = pd.call(async |client| client.get_all_stores(ask).await);
-    let answer = timeout(CALL, asking).await.ok()?.ok()?;
-    let connect = |address: &str| {
-        let channel = pd.endpoint(address).ok()?.connect_timeout(CALL).connect_lazy();
-        Some(TikvClient::new(channel).max_decoding_message_size(MAX_REQUEST_LEN))
-    };
-    let others = answer.stores.into_iter().filter(|store| store.id != me);
-    let connected = others.filter_map(|store| {
-        let client = known.get(&store.address).cloned().or_else(|| connect(&store.address))?;
-        Some((store.address, client))
-    });
-    Some(connected.collect())
+    Some(timeout(CALL, asking).await.ok()?.ok()?.stores)
 }
 
-async fn edges_of(mut store: TikvClient<Channel>, cluster_id: u64) -> Option<Vec<WaitForEntry>> {
-    let context = Some(Context { cluster_id, ..Default::default() });
-    let asking = store.get_lock_wait_info(GetLockWaitInfoRequest { context });
-    Some(timeout(CALL, asking).await.ok()?.ok()?.into_inner().entries)
+/// Replaces the stores with the listed ones. A store that has not moved keeps its connection.
+fn update(stores: &mut Stores, listed: impl Iterator<Item = Store>, pd: &Pd) {
+    let mut known = std::mem::take(stores);
+    for Store { id, address, .. } in listed {
+        let unmoved = known.remove(&id).filter(|store| store.address == address);
+        let store = unmoved.or_else(|| {
+            Some(Other { client: connect(pd, &address)?, address, is_misdirected: false })
+        });
+        stores.extend(store.map(|store| (id, store)));
+    }
+}
+
+fn connect(pd: &Pd, address: &str) -> Option<TikvClient<Channel>> {
+    let channel = pd.endpoint(address).ok()?.connect_timeout(CALL).connect_lazy();
+    Some(TikvClient::new(channel).max_decoding_message_size(MAX_REQUEST_LEN))
+}
+
+impl Other {
+    /// Asks this store, which has the id `store_id`, for its waits.
+    async fn edges(&mut self, store_id: u64, pd: &Pd) -> Option<Vec<WaitForEntry>> {
+        let peer = Some(Peer { store_id, ..Default::default() });
+        let context = Some(Context { cluster_id: pd.cluster(), peer, ..Default::default() });
+        let asking = self.client.get_lock_wait_info(GetLockWaitInfoRequest { context });
+        let answer = timeout(CALL, asking).await.ok()?.ok()?.into_inner();
+        let refusal = answer.region_error.filter(|error| error.store_not_match.is_some());
+        if let Some(refusal) = &refusal {
+            if !self.is_misdirected {
+                tracing::warn!(
+                    address = self.address,
+                    error = refusal.message,
+                    "another store has answered: resolving the name again"
+                );
+            }
+            // Only a new connection resolves the name.
+            self.client = connect(pd, &self.address)?;
+        }
+        self.is_misdirected = refusal.is_some();
+        Some(answer.entries)
+    }
 }

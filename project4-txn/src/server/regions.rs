@@ -17,7 +17,6 @@ use raftkv::cmd;
 use raftkv::storage::{Inbox as _, Shortage};
 use raftkv::store::Request;
 use standalone::Error;
-use standalone::fields::check_context;
 use tonic::Status;
 
 use super::leaderships::Leaderships;
@@ -125,9 +124,9 @@ impl Regions {
     /// Checks the context of a call that does not pass it to the storage.
     ///
     /// # Errors
-    /// The errors of [`check_context`].
+    /// The errors of [`raftkv::RaftStorage::check`].
     pub(super) fn check(&self, context: Option<&Context>) -> Result<(), Error> {
-        context.map_or(Ok(()), |context| check_context(context, self.pd.cluster()))
+        context.map_or(Ok(()), |context| self.storage.check(context))
     }
 }
 

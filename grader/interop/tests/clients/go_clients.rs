@@ -26,20 +26,20 @@ use tonic::{Code, Request, Status};
 use tonic_prost::ProstCodec;
 
 /// The servers of all four projects, each with a PD and at least one store.
-struct Servers {
+pub(crate) struct Servers {
     processes: Vec<Server>,
     group: Group,
 }
 
 impl Servers {
-    fn start() -> Servers {
+    pub(crate) fn start() -> Servers {
         Servers {
             processes: vec![Server::in_memory(), Server::cluster(), Server::playground(None)],
             group: Group::start(1, &[]),
         }
     }
 
-    fn pds(&self) -> Vec<&str> {
+    pub(crate) fn pds(&self) -> Vec<&str> {
         let processes = self.processes.iter().map(|server| &server.pd_addr);
         processes.chain(self.group.addresses()).map(String::as_str).collect()
     }

@@ -7,6 +7,7 @@ pub(crate) mod fields;
 pub(crate) mod go_clients;
 pub(crate) mod go_requests;
 pub(crate) mod languages;
+mod lost_answers;
 pub(crate) mod official_clients;
 pub(crate) mod python;
 pub(crate) mod ranges;

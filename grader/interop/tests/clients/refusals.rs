@@ -16,6 +16,7 @@ use interop::cluster::Cluster;
 use interop::pd::{Pd, connect};
 use interop::wait::until;
 use proto::kvrpcpb::{ApiVersion, Context};
+use proto::metapb::Peer;
 use proto::pdpb::UpdateGcSafePointRequest;
 use standalone::latches::Latches;
 use standalone::raw::{MAX_KEY_LEN, MAX_VALUE_LEN, RawApi};
@@ -107,6 +108,8 @@ async fn clients_read_the_refusal_of_an_invalid_request() {
     let (store, valid) = leader(&pd).await;
     let keyspace = Context { api_version: ApiVersion::V2.into(), ..valid.context.clone() };
     let foreign = Context { cluster_id: pd.header.cluster_id + 1, ..valid.context.clone() };
+    let peer = Some(Peer { store_id: 999, ..Peer::default() });
+    let misdirected = Context { peer, ..valid.context.clone() };
     let all = [&TXN_CALLS[..], &OTHER_CALLS].concat();
     let with_key = "RawGet RawBatchGet RawGetKeyTTL RawPut RawBatchPut RawDelete RawBatchDelete \
         RawCompareAndSwap";
@@ -116,6 +119,7 @@ async fn clients_read_the_refusal_of_an_invalid_request() {
     let refusals: [Refusal; _] = [
         ("`api_version` V2", Request { context: keyspace, ..valid.clone() }, &all),
         ("belongs to cluster", Request { context: foreign, ..valid.clone() }, &all),
+        ("for store 999", Request { context: misdirected, ..valid.clone() }, &all),
         ("unknown column", Request { cf: "colour", ..valid.clone() }, &[RAW_WRITES, RAW_READS]),
         (
             "use a shorter key",

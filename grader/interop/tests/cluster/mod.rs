@@ -1,5 +1,6 @@
 //! Clusters of real processes: failures, repairs, upgrades and metrics.
 
+pub(crate) mod addresses;
 pub(crate) mod budgets;
 pub(crate) mod clock_jumps;
 pub(crate) mod copies;
@@ -13,6 +14,7 @@ pub(crate) mod multi_cluster;
 pub(crate) mod placement;
 pub(crate) mod raw_only;
 pub(crate) mod real_cluster;
+pub(crate) mod relay;
 pub(crate) mod released;
 pub(crate) mod safe_points;
 pub(crate) mod schedulers;

@@ -1,6 +1,7 @@
 //! A scheduler of three processes: the recipes of `operations.md`, and members that fail.
 
 mod mistakes;
+mod names;
 
 use std::fs;
 use std::process::{Command, Output};

@@ -10,9 +10,9 @@ use interop::cluster::Cluster;
 use interop::pd::{Leader, Pd, endpoint};
 use proto::kvrpcpb::RawPutRequest;
 use proto::tikvpb::tikv_client::TikvClient;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
+
+use crate::cluster::relay::{Fault, MARKER, Relay};
 
 const STORES: usize = 3;
 
@@ -23,9 +23,6 @@ const SCHEDULE: &str = "[schedule]\nleader-schedule-limit = 0\nregion-schedule-l
 /// The time for which the entries wait. An election timeout is at most 600 ms.
 const STALL: Duration = Duration::from_millis(1500);
 
-/// The value that stalls a connection through a proxy.
-const MARKER: &[u8] = b"this value stalls its connection";
-
 /// The number of log commits before the first disk stalls. Starting the cluster needs fewer.
 const FAST_COMMITS: usize = 100;
 
@@ -33,7 +30,7 @@ const FAST_COMMITS: usize = 100;
 const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Waits until every region is on every store, and returns the leader of the first region. The
-/// client uses the store's own address, even if the store advertises a proxy.
+/// client uses the store's own address, even if the store advertises a relay.
 async fn leader(cluster: &Cluster) -> Leader {
     let waiting = async {
         while !cluster.status().is_some_and(|status| status.is_whole(STORES)) {
@@ -58,58 +55,17 @@ async fn put((store, context): &mut Leader, value: &'static [u8]) {
     assert_eq!(answer.error, "");
 }
 
-/// Starts a proxy for the store at `address`, and returns the proxy's address.
-async fn proxy(address: String) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
-    let own = listener.local_addr().expect("the listener has an address").to_string();
-    tokio::spawn(async move {
-        while let Ok((connection, _)) = listener.accept().await {
-            tokio::spawn(forward(connection, address.clone()));
-        }
-    });
-    own
-}
-
-/// Forwards a connection to a store. The first [`MARKER`] stalls it, with all bytes that follow.
-async fn forward(mut sender: TcpStream, address: String) -> std::io::Result<()> {
-    let mut store = TcpStream::connect(address).await?;
-    sender.set_nodelay(true)?;
-    store.set_nodelay(true)?;
-    let ((mut from_sender, mut to_sender), (mut from_store, mut to_store)) =
-        (sender.split(), store.split());
-    let forth = async {
-        // A read may end inside the marker, so search all bytes so far.
-        let (mut seen, mut stalled) = (Vec::new(), false);
-        loop {
-            let start = seen.len();
-            if from_sender.read_buf(&mut seen).await? == 0 {
-                return Ok(());
-            }
-            let recent = &seen[start.saturating_sub(MARKER.len())..];
-            if !stalled && recent.windows(MARKER.len()).any(|bytes| bytes == MARKER) {
-                stalled = true;
-                sleep(STALL).await;
-            }
-            to_store.write_all(&seen[start..]).await?;
-        }
-    };
-    tokio::select! {
-        result = forth => result,
-        result = tokio::io::copy(&mut from_store, &mut to_sender) => result.map(drop),
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn heartbeats_do_not_wait_behind_entries_on_the_network() {
     let mut cluster = Cluster::start(0, SCHEDULE, &[]);
     for store in 0..STORES {
-        let advertised = proxy(cluster.address(store).to_owned()).await;
-        cluster.add_with(|command| command.args(["--advertise-addr", &advertised]));
+        let relay = Relay::start("127.0.0.1:0", cluster.address(store), Fault::Stall(STALL)).await;
+        cluster.add_with(|command| command.args(["--advertise-addr", &relay.address]));
     }
     let mut leader = leader(&cluster).await;
     let began = Instant::now();
     put(&mut leader, MARKER).await;
-    assert!(began.elapsed() >= STALL, "the proxies did not stall the entry");
+    assert!(began.elapsed() >= STALL, "the relays did not stall the entry");
     put(&mut leader, b"after the stall").await;
 }
 

@@ -9,6 +9,10 @@
 //! none of them answers. If it finds two that lead, it tells the other one to stop. A caller that
 //! remembers nothing refuses addresses that disagree.
 //!
+//! A host name may lead to the wrong member for a while, and only a new connection resolves it again.
+//! A follower would then pass for the leader that it names. So each question carries the address that
+//! was dialled, and another member refuses it (R14).
+//!
 //! A store at a new address remembers nothing. It may be part of a copy of the whole cluster, which
 //! must neither join the original's scheduler nor stop it.
 
@@ -26,11 +30,12 @@ use standalone::server::Security;
 use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
-use tonic::Status;
 use tonic::transport::{Channel, Error};
+use tonic::{Code, Request, Status};
 
 use super::identity;
 use super::record::Record;
+use crate::scheduler::server::{DIALLED, OTHER_MEMBER};
 
 /// The pause between two searches, and the time limit for one.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -68,6 +73,10 @@ pub(super) struct Members {
     /// The members of the scheduler in use, and the address at which its leader has answered.
     roster: Roster,
     leader: String,
+    /// The addresses at which the wrong member, or one of another cluster, has sent the last answer.
+    misdirected: BTreeSet<String>,
+    /// True if the connection to `leader` is newer than the one that the callers have.
+    has_redialled: bool,
     /// The path of [`FILE`], on a store.
     file: Option<PathBuf>,
 }
@@ -87,6 +96,14 @@ fn cluster_of(answer: &GetMembersResponse) -> u64 {
 fn roster_of(answer: &GetMembersResponse) -> Roster {
     let members = answer.members.iter().take(MAX_MEMBERS);
     members.filter_map(|member| Some((member.member_id, address_of(member)?.to_owned()))).collect()
+}
+
+fn question_for(address: &str) -> Request<GetMembersRequest> {
+    let mut question = Request::new(GetMembersRequest::default());
+    if let Ok(address) = address.parse() {
+        question.metadata_mut().insert(DIALLED, address);
+    }
+    question
 }
 
 fn lists(roster: &Roster, address: &str) -> bool {
@@ -136,6 +153,24 @@ impl Members {
         let endpoint = endpoint.connect_timeout(Duration::from_secs(1)).tcp_nodelay(true);
         self.clients.insert(address.to_owned(), PdClient::new(endpoint.connect_lazy()));
         Ok(())
+    }
+
+    /// Connects again if the wrong member has answered at this address.
+    fn check_sender(&mut self, address: &str, answer: &Result<GetMembersResponse, Status>) {
+        let error = match answer {
+            Ok(answer) if !self.is_ours(answer) => {
+                format!("it is of cluster {}", cluster_of(answer))
+            }
+            Err(status) if status.code() == Code::NotFound => status.message().to_owned(),
+            _ => {
+                self.misdirected.remove(address);
+                return;
+            }
+        };
+        if self.misdirected.insert(address.to_owned()) {
+            tracing::warn!(address, error, "{OTHER_MEMBER}");
+        }
+        self.has_redialled |= self.connect(address).is_ok() && address == self.leader;
     }
 
     fn is_ours(&self, answer: &GetMembersResponse) -> bool {
@@ -212,9 +247,8 @@ impl Members {
             for (address, client) in &self.clients {
                 is_done.entry(address.clone()).or_insert_with(|| {
                     let (address, mut client) = (address.clone(), client.clone());
-                    asking.spawn(async move {
-                        (address, client.get_members(GetMembersRequest::default()).await)
-                    });
+                    let question = question_for(&address);
+                    asking.spawn(async move { (address, client.get_members(question).await) });
                     false
                 });
             }
@@ -224,7 +258,9 @@ impl Members {
                 break;
             };
             is_done.insert(address.clone(), true);
-            match answer.map(tonic::Response::into_inner) {
+            let answer = answer.map(tonic::Response::into_inner);
+            self.check_sender(&address, &answer);
+            match answer {
                 Ok(answer) => {
                     if self.is_ours(&answer) && answer.members.len() > 1 {
                         self.connect_all(roster_of(&answer));
@@ -274,10 +310,12 @@ impl Members {
                 () = sleep(if self.clients.len() > 1 { PAUSE } else { PAUSE_ALONE }) => {}
                 () = leader.closed() => return,
             }
-            if let Ok((found, _)) = self.find_leader(PATIENCE).await
-                && found.0 != leader.borrow().0
-            {
+            let Ok((found, _)) = self.find_leader(PATIENCE).await else { continue };
+            let is_new = found.0 != leader.borrow().0;
+            if is_new {
                 tracing::info!(leader = found.0, "the scheduler has a new leader");
+            }
+            if std::mem::take(&mut self.has_redialled) || is_new {
                 leader.send_replace(found);
             }
         }

@@ -178,7 +178,8 @@ impl StoreServer {
 
         let (stop, stopping) = (Stop::new(), Stop::new());
         let (inputs, incoming) = Inputs::new();
-        let storage = Arc::new(RaftStorage::new(inputs.clone()).in_cluster(pd.cluster()));
+        let storage = RaftStorage::new(inputs.clone()).in_cluster(pd.cluster());
+        let storage = Arc::new(storage.on_store(id));
         let reserve = options.reserve_mib.map(|mib| mib.saturating_mul(1 << 20));
         let space = Space::new(id, kv.clone(), spare, storage.clone(), reserve);
         let (done, dones) = mpsc::unbounded_channel();

@@ -313,6 +313,35 @@ impl Member {
         self.tick_roster()
     }
 
+    /// Checks that these envelopes are meant for this member, or name no receiver.
+    ///
+    /// # Errors
+    /// A text with both members.
+    pub(super) fn check_receivers(&self, envelopes: &[Envelope]) -> Result<(), String> {
+        let (own, address) = (self.state.id, &self.setup.address);
+        match envelopes.iter().find(|envelope| envelope.to != 0 && envelope.to != own) {
+            Some(Envelope { to, .. }) => {
+                Err(format!("the call is for member {to}, but this is member {own} at {address}"))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that a caller has not dialled the address of another voter. Any other address may be a
+    /// further name of this member.
+    ///
+    /// # Errors
+    /// A text with both addresses.
+    pub(super) fn check_dialled(&self, dialled: &str) -> Result<(), String> {
+        let own = &self.setup.address;
+        if dialled != own && self.voters().any(|(_, address)| address == dialled) {
+            return Err(format!(
+                "the call is for the member at {dialled}, but this one is at {own}"
+            ));
+        }
+        Ok(())
+    }
+
     /// Handles an envelope from another member.
     ///
     /// # Errors

@@ -1,4 +1,7 @@
 //! Carries envelopes between the members of a scheduler. Raft repeats what is lost.
+//!
+//! A link resolves its host name only when it connects, and a name may lead to the wrong member for
+//! a while. So a member refuses envelopes for another one, and the sender then connects again (R14).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,9 +16,9 @@ use raftkv::server::endpoint;
 use standalone::server::{MAX_REQUEST_LEN, Security, task, with_causes};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
-use tonic::{Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
-use super::Driver;
+use super::{Driver, OTHER_MEMBER};
 
 /// The maximum number of envelopes that wait for one member. Further ones are dropped.
 const QUEUE: usize = 256;
@@ -61,7 +64,8 @@ async fn deliver(address: String, security: Security, mut waiting: mpsc::Receive
         Ok(endpoint) => endpoint.connect_timeout(TIMEOUT).tcp_nodelay(true),
         Err(error) => return tracing::warn!(address, %error, "a member's address is invalid"),
     };
-    let (mut client, mut was_reached) = (MemberClient::new(endpoint.connect_lazy()), true);
+    let mut client = MemberClient::new(endpoint.connect_lazy());
+    let mut last = Reached::Member;
     while let Some(first) = waiting.recv().await {
         let (mut bytes, mut envelopes) = (first.encoded_len(), vec![first]);
         while bytes < CALL_BYTES
@@ -70,20 +74,40 @@ async fn deliver(address: String, security: Security, mut waiting: mpsc::Receive
             bytes += next.encoded_len();
             envelopes.push(next);
         }
+        let names_receiver = envelopes.iter().any(|envelope| envelope.to != 0);
         let patience = TIMEOUT * u32::try_from(1 + bytes / CALL_BYTES).unwrap_or(1);
         let call = Envelopes { envelopes, ..Default::default() };
         let answer = timeout(patience, client.deliver(call)).await;
-        let answer = answer.unwrap_or_else(|_| {
-            // After a partition, TCP may wait for minutes before it sends again.
+        let answer =
+            answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("it does not answer")));
+        // A connection stays only if the right member has answered. A greeting may name none, and
+        // after a partition, TCP may wait for minutes before it sends again.
+        if answer.is_err() || !names_receiver {
             client = MemberClient::new(endpoint.connect_lazy());
-            Err(Status::deadline_exceeded("it does not answer"))
-        });
-        let error = answer.err().map(|status| with_causes(&status));
-        if let Some(error) = error.as_ref().filter(|_| was_reached) {
-            tracing::warn!(address, error, "cannot reach a member: start it, or see its log");
         }
-        was_reached = error.is_none();
+        last = log_change(&address, answer.err(), last);
     }
+}
+
+/// The result of a call to a member.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reached {
+    Member,
+    OtherMember,
+    Nothing,
+}
+
+/// Returns the result of a call, and logs its failure unless the `last` call had the same result.
+fn log_change(address: &str, failure: Option<Status>, last: Reached) -> Reached {
+    let Some(status) = failure else { return Reached::Member };
+    let (reached, text) = match status.code() {
+        Code::NotFound => (Reached::OtherMember, OTHER_MEMBER),
+        _ => (Reached::Nothing, "cannot reach a member: start it, or see its log"),
+    };
+    if reached != last {
+        tracing::warn!(address, error = with_causes(&status), "{text}");
+    }
+    reached
 }
 
 /// Returns true if `path` is the path of a call between members.
@@ -122,11 +146,14 @@ impl Member for Inbox {
                  members are lost, stop all the others and start this one again"
             ));
         }
+        let misdirected = self.0.member(|member| member.check_receivers(&envelopes));
+        // A greeting counts anyway, because its sender may know this member's earlier id.
         let mut envelopes = envelopes.into_iter();
         let done = self.0.member(|member| envelopes.try_for_each(|next| member.receive(next)));
         self.0.work.notify_one();
         let alone = || Status::failed_precondition("this scheduler was started without --members");
         done.ok_or_else(alone)?.map_err(|error| Status::internal(error.to_string()))?;
+        misdirected.transpose().map_err(Status::not_found)?;
         Ok(Response::new(Delivered {}))
     }
 }

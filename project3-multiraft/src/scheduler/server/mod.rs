@@ -36,3 +36,10 @@ pub use local::LocalGroup;
 pub use recover::recover;
 pub use service::Service;
 pub use start::Scheduler;
+
+/// The name of the metadata with the address that the caller of GetMembers has dialled.
+pub(crate) const DIALLED: &str = "multiraft-dialled";
+
+/// The warning of a caller whose connection leads to the wrong member.
+pub(crate) const OTHER_MEMBER: &str =
+    "another member has answered: resolving the name again. If this lasts, check the name";

@@ -40,6 +40,7 @@ use tokio::sync::mpsc;
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::DIALLED;
 use super::driver::{Driver, ORDERS, Order, Times};
 use crate::raftstore::raw_splits::RAW_ONLY;
 use crate::raftstore::server::record::STAMP;
@@ -96,7 +97,14 @@ fn is_led(answer: &GetRegionResponse) -> bool {
 
 #[tonic::async_trait]
 impl Pd for Service {
-    async fn get_members(&self, _: Request<GetMembersRequest>) -> Answered<GetMembersResponse> {
+    async fn get_members(
+        &self,
+        request: Request<GetMembersRequest>,
+    ) -> Answered<GetMembersResponse> {
+        if let Some(Ok(dialled)) = request.metadata().get(DIALLED).map(|value| value.to_str()) {
+            let checked = self.driver.member(|member| member.check_dialled(dialled));
+            checked.transpose().map_err(Status::not_found)?;
+        }
         let mut answer = match self.driver.members(&self.security).await? {
             Some(answer) => answer,
             None => GetMembersResponse {

@@ -335,6 +335,12 @@ impl Client {
             }
             return Attempt::Elsewhere;
         }
+        if error.store_not_match.is_some() {
+            // The store's name may be right by now, but only a new connection resolves it again.
+            let mut map = self.map();
+            map.connections.clear();
+            map.streams.clear();
+        }
         self.forget(region);
         Attempt::Later(error.message.clone())
     }
