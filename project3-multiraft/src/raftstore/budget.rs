@@ -73,6 +73,14 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
+    /// Keeps the regions from counting as idle, so that their short logs are not truncated now.
+    #[cfg(feature = "server")]
+    pub(super) fn postpone_idle_logs(&mut self) {
+        for replica in self.replicas.values_mut() {
+            replica.last_growth.1 = self.ticks;
+        }
+    }
+
     /// Makes the next round sync the data, even if nothing has changed. That frees the old pages
     /// which a reader has kept through the last sync.
     #[cfg(feature = "server")]
@@ -91,6 +99,15 @@ impl<N: MembershipNode> MultiStore<N> {
         !self.data.is_empty()
             || self.writes.committing.is_some()
             || !self.writes.unsynced.is_empty()
+    }
+
+    /// Returns the status of each peer whose entries are on their way to this store's own log.
+    #[cfg(feature = "server")]
+    pub(super) fn logging(&self) -> impl Iterator<Item = raftkv::node::NodeStatus> {
+        let peers = self.replicas.values().map(|replica| (&replica.peer, replica.peer.status()));
+        peers
+            .filter(|(peer, status)| peer.persisted() < status.last_index)
+            .map(|(_, status)| status)
     }
 
     /// Returns true if all entries are applied and their data is durable, except for the entries

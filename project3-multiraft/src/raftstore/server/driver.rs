@@ -166,20 +166,27 @@ impl Driver {
         if std::mem::replace(&mut self.had_reader, has_reader) && !has_reader {
             self.store.sync_again();
         }
-        if !room.is_tight {
-            self.intake.tick(room, Progress::DONE);
-            return;
+        let mut progress = Progress::DONE;
+        if room.is_tight {
+            self.store.save_space(self.space.log_budget());
+            let is_writing = self.store.is_writing_data() || self.store.logging().next().is_some();
+            progress = Progress {
+                // Writes wait for a whole scan, but not for a whole count, which reads all regions.
+                is_busy: is_scanning || is_writing,
+                logs_proposal: self.store.logging().any(|status| status.is_leader()),
+                is_synced: !has_reader && self.store.is_synced(),
+                awaits_majority: self.store.awaits_majority(),
+            };
         }
-        self.store.save_space(self.space.log_budget());
-        let progress = Progress {
-            // Writes wait for a whole scan, but not for a whole count, which reads all regions.
-            is_busy: is_scanning || self.store.is_writing_data(),
-            is_synced: !has_reader && self.store.is_synced(),
-            awaits_majority: self.store.awaits_majority(),
-        };
         self.intake.tick(room, progress);
+        // Each scan, count and truncation costs the waiting writes another sync. On a slow disk, the
+        // next one would be due before that sync has ended, and the writes would wait forever.
         if self.intake.holds_writes() {
+            self.store.postpone_idle_logs();
             self.store.postpone_patrol();
+        } else {
+            self.space.count_pages();
+            self.had_reader |= self.space.is_counting();
         }
     }
 

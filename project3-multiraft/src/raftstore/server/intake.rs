@@ -79,6 +79,9 @@ pub(super) struct Room {
 pub(super) struct Progress {
     /// True if the disk is working on them.
     pub(super) is_busy: bool,
+    /// True if a proposal of this store is not in its own log yet. It then waits for the disk, and
+    /// will be committed even if that takes long.
+    pub(super) logs_proposal: bool,
     /// True if they are in the data's file and their old pages are free, except for those that may
     /// still wait for another follower.
     pub(super) is_synced: bool,
@@ -89,7 +92,7 @@ pub(super) struct Progress {
 impl Progress {
     /// The progress of a store that has nothing to wait for.
     pub(super) const DONE: Progress =
-        Progress { is_busy: false, is_synced: true, awaits_majority: false };
+        Progress { is_busy: false, logs_proposal: false, is_synced: true, awaits_majority: false };
 }
 
 /// The writes that a store has accepted, but may not have on its disk yet.
@@ -129,7 +132,7 @@ impl Intake {
             self.pending = 0;
         }
         // Other leaders can keep the disk busy forever, unless their entries wait, too.
-        let waits_for_disk = progress.is_busy && self.holds_entries();
+        let waits_for_disk = progress.logs_proposal || (progress.is_busy && self.holds_entries());
         if waits_for_disk || !self.holds_writes() {
             self.last_open = self.ticks;
         }

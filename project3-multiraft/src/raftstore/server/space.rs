@@ -108,6 +108,8 @@ pub(super) struct Space {
     wanted: Option<u64>,
     /// The size of the free pages at the last count, and the time of the next count.
     counted: (u64, Instant),
+    /// True if the free pages count as space.
+    needs_count: bool,
     /// A count reads the whole file, so it has a thread.
     counting: Option<JoinHandle<(u64, Instant)>>,
     /// The free space without the copy of a shrink, and the time until which it counts.
@@ -135,6 +137,7 @@ impl Space {
             storage,
             wanted,
             counted,
+            needs_count: false,
             counting: None,
             without_copy: (0, Instant::now()),
             available: None,
@@ -178,7 +181,7 @@ impl Space {
             self.without_copy.0 = 0;
         }
         let free = available.max(self.without_copy.0);
-        self.count_pages(free);
+        self.note_count(free);
         let reusable = self.counted.0 / 2;
         let limits = [
             (Shortage::Full, available < margin),
@@ -204,14 +207,20 @@ impl Space {
         format!("the disk of store {} is almost full, so it takes {what}: {way_out}", self.store)
     }
 
-    /// Keeps the count of the free pages current, while it can decide the level.
-    fn count_pages(&mut self, free: u64) {
+    /// Takes the result of a finished count, which matters only while it can decide the level.
+    fn note_count(&mut self, free: u64) {
         if let Some(thread) = self.counting.take_if(|thread| thread.is_finished()) {
             self.counted = thread.join().unwrap_or((0, Instant::now() + PAUSE));
         }
-        if !(self.reserve / 4..self.reserve).contains(&free) {
+        self.needs_count = (self.reserve / 4..self.reserve).contains(&free);
+        if !self.needs_count {
             self.counted.0 = 0;
-        } else if self.counting.is_none() && self.counted.1 <= Instant::now() {
+        }
+    }
+
+    /// Begins a count of the free pages, if they matter and it is time.
+    pub(super) fn count_pages(&mut self) {
+        if self.needs_count && self.counting.is_none() && self.counted.1 <= Instant::now() {
             let (kv, began) = (self.kv.clone(), Instant::now());
             let count = move || {
                 (free_pages(&kv).unwrap_or(0), Instant::now() + PAUSE + 10 * began.elapsed())

@@ -94,12 +94,17 @@ impl SmallDisks {
     /// Works like [`SmallDisks::start`], with another size. A disk of size 0 has no limit, and
     /// reports neither a size nor free space.
     pub async fn of_size(size: &str, stores: usize, flags: &[&str]) -> Option<SmallDisks> {
+        let flags = [&["--split-mib", "1024"], flags].concat();
+        let cluster = Cluster::tinykv(0, &["--max-replicas", &stores.to_string()], &flags);
+        Self::add_to(cluster, size, stores).await
+    }
+
+    /// Adds the stores to a cluster that has none.
+    pub async fn add_to(mut cluster: Cluster, size: &str, stores: usize) -> Option<SmallDisks> {
         let Some(disks) = (0..stores).map(|_| Disk::mount(size)).collect::<Option<Vec<_>>>() else {
             skip("a small disk needs `unshare`, and the permission to create a user namespace");
             return None;
         };
-        let flags = [&["--split-mib", "1024"], flags].concat();
-        let mut cluster = Cluster::tinykv(0, &["--max-replicas", &stores.to_string()], &flags);
         for (store, disk) in disks.iter().enumerate() {
             fs::create_dir(disk.path().join("data")).unwrap();
             symlink(disk.path().join("data"), cluster.disk(store)).unwrap();

@@ -3,6 +3,7 @@
 pub(crate) mod disks;
 mod seeded;
 
+use interop::cluster::Cluster;
 use interop::process::Signal;
 use interop::wait::until;
 use proto::kvrpcpb::{Context, DiskFullOpt, Mutation, PessimisticLockRequest, RawPutRequest};
@@ -100,6 +101,25 @@ async fn deletes_that_wait_for_an_election_do_not_use_up_the_disk() {
     delete_scattered_keys(disks).await;
 }
 
+#[tokio::test]
+async fn slow_syncs_neither_end_the_pacing_of_deletes_nor_hold_them_forever() {
+    let flags = ["--split-mib", "1024", "--log-mib", "1"];
+    let cluster = Cluster::with_failpoints(0, "max-replicas = 1", &flags);
+    let Some(mut disks) = SmallDisks::add_to(cluster, "256m", 1).await else { return };
+    load(&disks).await;
+    disks.cluster.store(0).signal(Signal::TERM);
+    until("the end of the store", async || disks.cluster.has_ended(0).then_some(())).await;
+    // The log is slower than the wait for a majority, and the data than the pause between counts.
+    disks.cluster.arm(0, "raft_before_save=sleep(2200);raft_between_save=sleep(3500)");
+    disks.leave_and_wait(0, 30).await;
+    let scattered: Vec<_> = keys(0..LOADED / 2, 0).into_iter().step_by(4).collect();
+    let deletes = scattered.chunks(2000).map(|batch| disks.raw(batch, None));
+    futures_util::future::try_join_all(deletes).await.unwrap();
+    assert_eq!(disks.raw_get(&scattered[0]).await, None);
+    assert!(disks.free(0) > 16 * MIB, "{} bytes are left", disks.free(0));
+    disks.assert_running();
+}
+
 /// The number of keys in a [`loaded_store`]. Their pages take 47 MiB.
 const LOADED: usize = 48_000;
 
@@ -108,11 +128,15 @@ async fn loaded_store(config: &str) -> Option<(SmallDisks, NamedTempFile)> {
     let file = NamedTempFile::new().unwrap();
     let flags = ["--log-mib", "1", "--config", file.path().to_str().unwrap()];
     let disks = SmallDisks::start(1, &flags).await?;
+    load(&disks).await;
+    std::fs::write(&file, config).unwrap();
+    Some((disks, file))
+}
+
+async fn load(disks: &SmallDisks) {
     for batch in keys(0..LOADED, 0).chunks(1000) {
         disks.raw(batch, Some(&[7; 900])).await.unwrap();
     }
-    std::fs::write(&file, config).unwrap();
-    Some((disks, file))
 }
 
 /// Deletes keys on all pages of a [`loaded_store`] that has just restarted.

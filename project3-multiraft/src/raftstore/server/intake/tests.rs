@@ -17,7 +17,7 @@ const SHORT: Room =
     Room { level: Some(Shortage::Floor), is_tight: true, bytes: 8 * MIB, reusable: 0 };
 const FULL: Room = Room { level: Some(Shortage::Full), bytes: 0, ..SHORT };
 
-const WRITING: Progress = Progress { is_busy: true, is_synced: false, awaits_majority: false };
+const WRITING: Progress = Progress { is_busy: true, is_synced: false, ..Progress::DONE };
 const AWAITING: Progress = Progress { awaits_majority: true, ..Progress::DONE };
 
 fn deletes(cf: &'static str, keys: u32) -> RaftCmdRequest {
@@ -80,6 +80,18 @@ fn a_proposal_holds_entries_from_its_commit_until_its_sync() {
     }
     intake.tick(SHORT, Progress::DONE);
     assert!(!intake.holds_writes());
+}
+
+#[test]
+fn a_proposal_holds_writes_however_long_its_own_log_takes() {
+    let logging = Progress { logs_proposal: true, awaits_majority: true, ..WRITING };
+    let mut intake = Intake::new(SHORT);
+    intake.propose(&large());
+    for _ in 0..3 * SYNC_TICKS {
+        intake.tick(SHORT, logging);
+        assert!(intake.holds_writes(), "a slow log is not a missing majority");
+        assert!(!intake.holds_entries(), "the other leaders need this follower");
+    }
 }
 
 #[test]
