@@ -150,21 +150,58 @@ async fn a_cluster_works_with_encrypted_connections_only() {
     scheduler.shutdown().await;
 }
 
+/// A certificate from `openssl x509 -req` without extensions, which `rcgen` cannot create.
+const VERSION_1: &str = "-----BEGIN CERTIFICATE-----
+MIIBIjCByAIUNxr/aN7UdkR8zKTBLHzsAIQm9UwwCgYIKoZIzj0EAwIwFDESMBAG
+A1UEAwwJYXV0aG9yaXR5MCAXDTI2MTIzMDIyNTEwM1oYDzIxMjYxMjA2MjI1MTAz
+WjARMQ8wDQYDVQQDDAZ0aW55a3YwWTATBgcqhkjOPQIBBggqhkjOPQMBBwNCAAQB
+UwB/24msBGDn0XnpDjgH+ZgY8Aq7/T/lTdIuRp2yfifLk8rkIUzURD3GpflxGV4W
+4+/iwzZ29nk6nZ3IzBMZMAoGCCqGSM49BAMCA0kAMEYCIQCkerr3RzhBXrRsAuDY
+kQdeSLCWoJuiyvIgkO8RYtjkNgIhAPveS4uUqGmfKf7wttBytGGFkaJUGu7PLrZw
+xDzN/3Cd
+-----END CERTIFICATE-----
+";
+
+/// Checks that an error names this flag with its file, the cause and the recipe.
+fn assert_explains(said: &str, flag: &str, file: &Path, cause: &str) {
+    let parts = [flag, file.to_str().expect("it is text"), cause, "docs/src/clients.md"];
+    assert!(parts.iter().all(|part| said.contains(part)), "{said}\nlacks one of {parts:?}");
+}
+
 #[test]
 fn unusable_certificates_are_named() {
     let (authority, other) = (Authority::new(), Authority::new());
     let flags = authority.sign("one");
-    let wrong = |flags: SecurityFlags| flags.read().expect_err("the files cannot be used");
-
-    let said = wrong(SecurityFlags { key: None, ..flags.clone() });
-    assert_eq!(said, "`key` is missing: TLS needs all three files");
-    let said = wrong(SecurityFlags { cert: Some("/nowhere.pem".into()), ..flags.clone() });
-    assert!(said.starts_with("`cert` is /nowhere.pem: it cannot be read"), "{said}");
-    fs::write(authority.path("text"), "no certificate").expect("there is room");
-    let said = wrong(SecurityFlags { cacert: Some(authority.path("text")), ..flags.clone() });
-    assert!(said.ends_with("it is not a PEM file"), "{said}");
-    let said = wrong(SecurityFlags { key: other.sign("two").key, ..flags });
-    assert!(said.starts_with("the certificates cannot be used"), "{said}");
+    let file = |name: &str, text: &str| {
+        fs::write(authority.path(name), text).expect("there is room");
+        authority.path(name)
+    };
+    let block = |label: &str| format!("-----BEGIN {label}-----\nAAAA\n-----END {label}-----\n");
+    let older_format = block("RSA PRIVATE KEY").replace("AAAA", "Proc-Type: 4,ENCRYPTED\n\nAAAA");
+    let cases = [
+        ("`cert`", "/nowhere.pem".into(), "it cannot be read"),
+        ("`cacert`", file("text", "no certificate"), "it is not a PEM file"),
+        ("`cacert`", authority.path("one.key"), "it contains no certificate"),
+        ("`cert`", authority.path("one.key"), "it contains no certificate"),
+        ("`cert`", file("version-1", VERSION_1), "-copy_extensions copy"),
+        ("`key`", authority.path("one.pem"), "it contains no private key"),
+        ("`key`", file("encrypted", &block("ENCRYPTED PRIVATE KEY")), "is encrypted"),
+        ("`key`", file("encrypted-rsa", &older_format), "is encrypted"),
+        ("`key`", file("unknown-kind", &block("PRIVATE KEY")), "P-256, P-384 or Ed25519"),
+        ("`key`", other.sign("two").key.expect("it was just written"), "does not fit"),
+    ];
+    for (flag, path, cause) in cases {
+        let mut flags = flags.clone();
+        let replaced = match flag {
+            "`cacert`" => &mut flags.cacert,
+            "`cert`" => &mut flags.cert,
+            _ => &mut flags.key,
+        };
+        *replaced = Some(path.clone());
+        assert_explains(&flags.read().expect_err(cause), flag, &path, cause);
+    }
+    let said = SecurityFlags { key: None, ..flags }.read().expect_err("a file is missing");
+    assert!(said.starts_with("`key` is missing: TLS needs all three files"), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -187,6 +224,10 @@ async fn a_store_does_not_start_with_a_certificate_that_others_would_refuse() {
         ),
         (ours.sign_with("host", |p| p.subject_alt_names.clear()), "not valid for 127.0.0.1"),
         (
+            ours.sign_with("authority", |p| p.is_ca = IsCa::Ca(BasicConstraints::Unconstrained)),
+            "belongs to an authority",
+        ),
+        (
             SecurityFlags { cacert: Some(ours.path("ca.pem")), ..other.sign("foreign") },
             "not signed by",
         ),
@@ -201,6 +242,6 @@ async fn a_store_does_not_start_with_a_certificate_that_others_would_refuse() {
         };
         let start = timeout(Duration::from_secs(30), start_store(&settings, |_| Router::new()));
         let said = start.await.expect(flaw).err().expect(flaw).to_string();
-        assert!(said.starts_with("the certificate in `cert`") && said.contains(flaw), "{said}");
+        assert_explains(&said, "`cert`", &flags.cert.expect("it was just written"), flaw);
     }
 }

@@ -1,11 +1,52 @@
 //! Checks a program's own certificate as the other side of a connection will. There, a refusal
-//! would show only as a broken connection.
+//! would show only as a broken connection. It also checks each file alone, because the errors of the
+//! library name no file.
 
 use std::time::Duration;
 
+use rustls::crypto::ring::sign::any_supported_type;
 use rustls_pki_types::pem::PemObject as _;
-use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use webpki::{ALL_VERIFICATION_ALGS, EndEntityCert, Error, KeyUsage, anchor_from_trusted_cert};
+
+/// The kinds of keys that the library can use.
+const KINDS: &str = "RSA with 2048 to 4096 bits, P-256, P-384 or Ed25519";
+
+/// Checks that a PEM file has the certificate of an authority.
+///
+/// # Errors
+/// This and the next two functions return the flaw, as a sentence about the file.
+pub(super) fn check_authority(pem: &[u8]) -> Result<(), String> {
+    let mut certificates = CertificateDer::pem_slice_iter(pem).flatten();
+    if certificates.any(|certificate| anchor_from_trusted_cert(&certificate).is_ok()) {
+        return Ok(());
+    }
+    Err("it contains no certificate".into())
+}
+
+/// Checks that a PEM file begins with a certificate that the library can read.
+pub(super) fn check_certificate(pem: &[u8]) -> Result<(), String> {
+    let own = CertificateDer::from_pem_slice(pem).map_err(|_| "it contains no certificate")?;
+    EndEntityCert::try_from(&own).map(drop).map_err(|error| match error {
+        Error::UnsupportedCertVersion => {
+            "it has no extensions (X.509 version 1), and so names no address: sign it with \
+             `-copy_extensions copy`"
+                .into()
+        }
+        other => format!("its certificate cannot be read ({other})"),
+    })
+}
+
+/// Checks that a PEM file has a private key with which the library can sign.
+pub(super) fn check_key(pem: &[u8]) -> Result<(), String> {
+    let text = String::from_utf8_lossy(pem);
+    // These are the marks of PKCS #8, and of OpenSSL's older format.
+    if text.contains("BEGIN ENCRYPTED PRIVATE KEY") || text.contains("Proc-Type: 4,ENCRYPTED") {
+        return Err("its key is encrypted: remove the passphrase with `openssl pkey`".into());
+    }
+    let key = PrivateKeyDer::from_pem_slice(pem).map_err(|_| "it contains no private key")?;
+    any_supported_type(&key).map(drop).map_err(|_| format!("its key is not {KINDS}"))
+}
 
 /// Checks the PEM file `cert` against the authorities in `ca`. With a `host`, it must also be valid
 /// for a server with this name.
@@ -29,6 +70,13 @@ pub(super) fn verify(ca: &[u8], cert: &[u8], host: Option<&str>) -> Result<(), S
             }
             Error::RequiredEkuNotFoundContext(_) => {
                 format!("does not allow {name}: add that to its extended key usage")
+            }
+            Error::CaUsedAsEndEntity => {
+                "belongs to an authority: sign a certificate for this program with it".into()
+            }
+            Error::UnsupportedSignatureAlgorithmContext(_)
+            | Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => {
+                format!("has an unsupported signature: sign it with SHA-256, and with {KINDS}")
             }
             other => format!("cannot be used ({other})"),
         })

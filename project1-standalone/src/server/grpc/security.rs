@@ -15,6 +15,10 @@ use tonic::transport::{Error, Server};
 
 use crate::server::with_causes;
 
+/// The end of each error about the files.
+const RECIPE: &str = "See \"Encrypted connections\" in docs/src/clients.md for the commands that \
+                      create all three files";
+
 /// The flags for encrypted connections. They have PD's names. Give all of them, or none.
 #[derive(Debug, Default, Clone, PartialEq, Eq, clap::Args)]
 pub struct SecurityFlags {
@@ -36,11 +40,18 @@ pub struct SecurityFlags {
 #[derive(Clone, Default)]
 pub struct Security(Option<Arc<Pem>>);
 
-/// The contents of the three files.
+/// The three files.
 struct Pem {
-    ca: Vec<u8>,
-    cert: Vec<u8>,
-    key: Vec<u8>,
+    ca: File,
+    cert: File,
+    key: File,
+}
+
+struct File {
+    /// The flag that names the file.
+    flag: &'static str,
+    path: PathBuf,
+    bytes: Vec<u8>,
 }
 
 impl fmt::Debug for Security {
@@ -78,28 +89,32 @@ impl SecurityFlags {
                     .into(),
             );
         }
-        let [ca, cert, key] = given.map(|(name, path)| {
-            let path = path.as_ref();
-            read(
-                path.ok_or_else(|| format!("`{name}` is missing: TLS needs all three files"))?,
-                name,
-            )
-        });
-        let security = Security(Some(Arc::new(Pem { ca: ca?, cert: cert?, key: key? })));
-        security.check()?;
-        Ok(security)
+        let [ca, cert, key] = given.map(|(flag, path)| File::read(flag, path.as_deref()));
+        let read = || {
+            let security = Security(Some(Arc::new(Pem { ca: ca?, cert: cert?, key: key? })));
+            security.check().map(|()| security)
+        };
+        read().map_err(|flaw| format!("{flaw}. {RECIPE}"))
     }
 }
 
-fn read(path: &Path, name: &str) -> Result<Vec<u8>, String> {
-    let bytes = std::fs::read(path);
-    let bytes =
-        bytes.map_err(|e| format!("`{name}` is {}: it cannot be read: {e}", path.display()))?;
-    // Without this check, a file in another format would act like one without certificates.
-    if String::from_utf8_lossy(&bytes).contains("-----BEGIN ") {
-        return Ok(bytes);
+impl File {
+    fn read(flag: &'static str, path: Option<&Path>) -> Result<File, String> {
+        let path = path.ok_or_else(|| format!("`{flag}` is missing: TLS needs all three files"))?;
+        let mut file = File { flag, path: path.into(), bytes: Vec::new() };
+        file.bytes =
+            std::fs::read(path).map_err(|e| file.flaw(format!("it cannot be read: {e}")))?;
+        // Without this check, a file in another format would act like one without certificates.
+        if !String::from_utf8_lossy(&file.bytes).contains("-----BEGIN ") {
+            return Err(file.flaw("it is not a PEM file"));
+        }
+        Ok(file)
     }
-    Err(format!("`{name}` is {}: it is not a PEM file", path.display()))
+
+    /// Returns a text with the flag, the path and this flaw.
+    fn flaw(&self, flaw: impl fmt::Display) -> String {
+        format!("`{}` is {}: {flaw}", self.flag, self.path.display())
+    }
 }
 
 impl Security {
@@ -116,7 +131,7 @@ impl Security {
 
     /// Returns the certificate of the authority, and this program's certificate and key.
     pub fn files(&self) -> Option<[&[u8]; 3]> {
-        self.0.as_deref().map(|pem| [&pem.ca[..], &pem.cert, &pem.key])
+        self.0.as_deref().map(|pem| [&pem.ca, &pem.cert, &pem.key].map(|file| &file.bytes[..]))
     }
 
     /// Checks that the other programs of the cluster will accept this one's certificate. A server
@@ -126,10 +141,14 @@ impl Security {
     /// A text that names the flaw and the next step.
     pub fn verify(&self, address: Option<&str>) -> Result<(), String> {
         let host = address.and_then(|address| Some(address.rsplit_once(':')?.0));
-        match (self.files(), host) {
+        match (self.0.as_deref(), host) {
             #[cfg(feature = "tls")]
-            (Some([ca, cert, _]), host) => super::certificate::verify(ca, cert, host)
-                .map_err(|flaw| format!("the certificate in `cert` {flaw}")),
+            (Some(Pem { ca, cert, .. }), host) => {
+                let verified = super::certificate::verify(&ca.bytes, &cert.bytes, host);
+                let path = cert.path.display();
+                verified
+                    .map_err(|flaw| format!("the certificate in `cert` ({path}) {flaw}. {RECIPE}"))
+            }
             _ => Ok(()),
         }
     }
@@ -158,12 +177,20 @@ impl Security {
         }
     }
 
-    /// Checks that the certificate and the key can be used.
+    /// Checks that each file can be used, and that the key belongs to the certificate.
     fn check(&self) -> Result<(), String> {
-        let checked = protect(Server::builder(), self);
-        checked
-            .map(drop)
-            .map_err(|e| format!("the certificates cannot be used: {}", with_causes(&e)))
+        let Some(pem) = self.0.as_deref() else { return Ok(()) };
+        #[cfg(feature = "tls")]
+        {
+            use super::certificate::{check_authority, check_certificate, check_key};
+            check_authority(&pem.ca.bytes).map_err(|flaw| pem.ca.flaw(flaw))?;
+            check_certificate(&pem.cert.bytes).map_err(|flaw| pem.cert.flaw(flaw))?;
+            check_key(&pem.key.bytes).map_err(|flaw| pem.key.flaw(flaw))?;
+        }
+        protect(Server::builder(), self).map(drop).map_err(|error| {
+            let (cert, causes) = (pem.cert.path.display(), with_causes(&error));
+            pem.key.flaw(format!("it does not fit the certificate in {cert} ({causes})"))
+        })
     }
 }
 
