@@ -5,12 +5,15 @@
 
 releases() { sed -nE 's/^\| [0-9.]+ \|.*\| .([0-9a-f]{7,}). \| [0-9]+ \|$/\1/p' CONTRIBUTING.md | grep .; }
 
-# All trees share one target folder, so the dependencies are built once. Cargo takes their packages
-# for the same ones, and compares only the times of files. So each build begins here.
-enter() { # enter FOLDER
-    cd "$1" || return
-    build_in "$target/promise/target"
-    find . -type f -exec touch {} +
+# Cargo compiles a crate again when one of its files is newer than its build. So every tree is built
+# in one of two places, and only the files whose contents differ are copied there. The place `old` is
+# for the graders of releases. In `new`, today's grader and suites stay built from tree to tree.
+enter() { # enter old|new TREE
+    local place=$logs/place-$1
+    rsync --recursive --links --perms --checksum --delete "$2/" "$place"
+    cd "$place" || return
+    # A grader keeps the state of an upgrade in the target folder, so that folder travels with its tree.
+    export CARGO_TARGET_DIR=$place/target CARGO_BUILD_BUILD_DIR=$target/promise/$1
 }
 
 release_tree() { # release_tree COMMIT: prints the folder with its files
@@ -62,13 +65,13 @@ setup.semver-checks() {
 setup.starter() {
     local today
     today=$(todays_tree)
-    enter "$today"
+    enter new "$today"
     cargo grade handout "$logs/starter"
 }
 
 # By itself, cargo-semver-checks would build each crate apart, with the newest dependencies.
 describe() ( # describe TREE FOLDER: writes rustdoc's description of each library, as JSON
-    enter "$1"
+    enter new "$1"
     # Stable Rust writes JSON only with this variable. If cargo had it, it would rebuild everything.
     printf '#!/bin/sh\nRUSTC_BOOTSTRAP=1 exec rustdoc "$@"\n' >"$logs/rustdoc"
     chmod +x "$logs/rustdoc"
@@ -112,15 +115,16 @@ upgrade() { # Solves the starter of a release, and upgrades it with that release
     local tree student=$logs/student-$1 file last
     last=$(releases | tail -n 1)
     tree=$(release_tree "$1")
-    enter "$tree"
+    enter old "$tree"
     cargo fetch --locked --quiet
     cargo --quiet grade handout "$student"
     for file in $(solved_files "$tree"); do
         solve "$student/$file" "$file" >"$logs/solved"
         cp "$logs/solved" "$student/$file"
     done
-    enter "$student"
+    enter old "$student"
     cargo --quiet grade upgrade "$logs/starter" | tail -n 5
+    enter new "$PWD"
     # The first command of the new grader completes the upgrade.
     cargo --quiet grade list 0 >/dev/null
     if grep -rn 'crate::hole(' project*; then fail 'the upgraded starter has open holes'; fi
@@ -138,6 +142,6 @@ checkpoint() { # `class` compiles the solved files of an older checkpoint with t
         # A file that has moved has no holes today.
         [ ! -f "$mixed/$file" ] || cp "$tree/$file" "$mixed/$file"
     done
-    enter "$mixed"
+    enter new "$mixed"
     type_check
 }

@@ -50,6 +50,8 @@ setup.tools() {
     command -v mvn >/dev/null || missing+=(maven)
     python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
     command -v npm >/dev/null || missing+=(npm)
+    # `promise` copies only the files that differ between two releases.
+    command -v rsync >/dev/null || missing+=(rsync)
     [ ${#missing[@]} -gt 0 ] || return 0
     [ "$EUID" -eq 0 ] || as_root=(sudo)
     "${as_root[@]}" sh -c "apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q ${missing[*]}"
