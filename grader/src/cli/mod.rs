@@ -177,7 +177,7 @@ pub fn main_with(run_tool: RunTool) -> ExitCode {
     match run(Cli::parse(), run_tool) {
         Ok(code) => code,
         Err(e) => {
-            eprintln!("error: {}", paint::for_reader(&format!("{e:#}")));
+            eprintln!("error: {}", paint::for_reader(&format!("{e:#}"), &std::io::stderr()));
             ExitCode::from(2)
         }
     }
@@ -218,8 +218,8 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
     }
     say(&upgrade::settle(&app.workspace)?);
     upgrade::carried::record(&app.workspace)?;
-    if cli.command.as_ref().is_none_or(Command::leads_to_pages) && language::reads_chinese()? {
-        paint::link_to_chinese_pages(app.home.clone());
+    if cli.command.as_ref().is_none_or(Command::leads_to_pages) {
+        paint::link_to_pages(app.home.clone(), language::reads_chinese()?);
     }
     match cli.command {
         None => cli.grade.run(&app),

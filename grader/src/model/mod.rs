@@ -10,7 +10,7 @@
 //! [`workspace`] finds files and packages, and [`build_folders`] finds cargo's output. [`base`]
 //! stores a starter's original files, and [`given`] decides which of a student's files count.
 //! [`tree`] copies files, [`manifest`] edits manifests, and [`suggest`] corrects misspelled names.
-//! [`language`] finds the Chinese twins of the book's pages.
+//! [`language`] finds the Chinese twins of the book's pages, and [`headings`] the heading of a link.
 
 pub mod base;
 pub mod build_folders;
@@ -23,6 +23,7 @@ pub mod former_holes;
 pub mod given;
 pub mod guesses;
 pub mod guides;
+pub mod headings;
 mod hole_calls;
 pub mod holes;
 pub mod included;

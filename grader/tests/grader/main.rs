@@ -38,6 +38,7 @@ mod plans;
 mod platforms;
 mod points;
 mod progress;
+mod read_lines;
 mod resetting;
 mod running;
 mod similar;

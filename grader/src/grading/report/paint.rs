@@ -7,10 +7,16 @@ use std::io::{IsTerminal, Write, stdout};
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
-use crate::model::language;
+use crate::model::{headings, language};
 
-/// The workspace to whose Chinese pages the printed links lead. Without one, they stay English.
-static CHINESE_BOOK: OnceLock<PathBuf> = OnceLock::new();
+/// The book to which the printed links lead. Without one, they are printed as they are.
+static BOOK: OnceLock<Book> = OnceLock::new();
+
+struct Book {
+    /// The workspace that has the pages.
+    root: PathBuf,
+    is_chinese: bool,
+}
 
 /// A painter that adds colours, or leaves text unchanged.
 #[derive(Debug, Clone, Copy, Default)]
@@ -83,20 +89,29 @@ pub(super) fn enable_escape_codes() -> bool {
     true
 }
 
-/// Makes all links that this process prints from now on lead to the Chinese pages below `root`.
-pub(crate) fn link_to_chinese_pages(root: PathBuf) {
-    CHINESE_BOOK.get_or_init(|| root);
+/// Makes all links that this process prints from now on lead to the pages below `root`.
+pub(crate) fn link_to_pages(root: PathBuf, is_chinese: bool) {
+    BOOK.get_or_init(|| Book { root, is_chinese });
 }
 
-/// Returns a text as it is printed: with its links in the student's language.
-pub(crate) fn for_reader(text: &str) -> String {
-    let Some(root) = CHINESE_BOOK.get() else { return text.to_owned() };
-    language::with_chinese_links(text, |page| fs::read_to_string(root.join(page)).ok())
+/// Returns a text as it is printed on `stream`: with its links in the student's language, and on a
+/// terminal with [`headings`] in its lines `read`.
+pub(crate) fn for_reader(text: &str, stream: &impl IsTerminal) -> String {
+    let mut text = text.to_owned();
+    let Some(book) = BOOK.get() else { return text };
+    let read = |page: &str| fs::read_to_string(book.root.join(page)).ok();
+    if book.is_chinese {
+        text = language::with_chinese_links(&text, read);
+    }
+    if stream.is_terminal() {
+        text = headings::in_read_lines(&text, read);
+    }
+    text
 }
 
 /// Prints text. Ignores write errors, so a closed pipe (`| head`) does not cause a panic.
 pub fn say(text: &str) {
-    let text = for_reader(text);
+    let text = for_reader(text, &stdout());
     let mut out = std::io::stdout().lock();
     let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());
 }

@@ -135,7 +135,7 @@ impl Progress {
 
     /// Prints a text above the line.
     pub(crate) fn interject(&self, text: &str) {
-        let text = super::paint::for_reader(text);
+        let text = super::paint::for_reader(text, &stderr());
         // The lock keeps the line from being drawn into the text. Standard error may be closed.
         let _ = write!(stderr().lock(), "\n{text}");
     }
