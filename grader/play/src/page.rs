@@ -61,6 +61,7 @@ pub const FILES: &[File] = &[
     part!("play/", "board.js", JAVASCRIPT),
     part!("play/", "turns.js", JAVASCRIPT),
     part!("play/", "comparison.js", JAVASCRIPT),
+    part!("play/", "hint.js", JAVASCRIPT),
     part!("play/", "goal.js", JAVASCRIPT),
     part!("play/", "controls.js", JAVASCRIPT),
     part!("play/", "player.js", JAVASCRIPT),

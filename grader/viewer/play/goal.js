@@ -3,13 +3,14 @@
 // In a puzzle, the code lacks one rule, and the reader looks for moves that show why it is needed.
 // The first star is for reaching the goal, and the second for going on until a client is wronged.
 // The engine judges each script, and this file shows its verdict. It also opens the two dialogs of
-// a puzzle: the hints, and the comparison with a run that has the rule.
+// a puzzle: the list of its hints, and the comparison with a run that has the rule.
 //
 // The browser's storage keeps the best result of each puzzle. chapter.js reads it, too. Only the
 // reader's own move earns a star, so stepping through a friend's solution stores nothing.
 
 import { Comparison } from "./comparison.js";
 import { capitalize, clamp, make, scroller, span, titled } from "./dom.js";
+import { Hint } from "./hint.js";
 /** @import { Engine, Kind, Puzzle, Verdict } from "./types.js" */
 
 const MOST_STARS = 2;
@@ -80,11 +81,17 @@ export class Goal {
   /** Goes back to the puzzle's opening. The player that shows this goal sets it. */
   restart = () => {};
 
+  /** The player puts this below the goal. */
+  hint = new Hint({
+    restart: () => this.restart(),
+    onClose: () => [...this.root.querySelectorAll("button")].at(-1)?.focus(),
+  });
+
   /**
    * @param {Puzzle} puzzle
    * @param {Engine} engine
-   * @param {{ chapter?: string, next?: string }} links The addresses of the puzzle's section and of
-   *   the next puzzle. Only the book has them.
+   * @param {{ chapter?: string, next?: string, tour?: string }} links The addresses of the puzzle's
+   *   section, of the next puzzle and of the next tour. Only the book has them.
    */
   constructor(puzzle, engine, links) {
     this.puzzle = puzzle;
@@ -161,6 +168,9 @@ export class Goal {
       const className = stars === MOST_STARS ? "next first" : "next";
       tools.append(make("a", { href: this.links.next, className }, "next puzzle"));
     }
+    if (this.links.tour && stars > 0) {
+      tools.append(make("a", { href: this.links.tour, className: "next sequel" }, "next tour"));
+    }
     // A solved puzzle has no room for this button, but its hints have one, too.
     if (stars === 0) {
       const restart = make("button", { className: "restart" }, "start again");
@@ -173,16 +183,17 @@ export class Goal {
     return tools;
   }
 
-  /** Opens a dialog with both goals, and with the hints, which the reader unfolds one by one. */
+  /** Opens a dialog with both goals, and with a button for each hint, which opens it in the page. */
   showHints() {
     const { name, rule, goal, harm, hints } = this.puzzle;
+    const choices = make("div", { className: "buttons choices" });
     const content = [
       make("h2", {}, titleOf(name)),
       make("p", {}, this.instructions),
       titled("The code lacks this rule: ", rule),
       titled("First star: ", goal),
       titled("Second star: ", harm),
-      ...hints.map(([title, text]) => make("details", {}, make("summary", {}, title), text)),
+      choices,
     ];
     const again = make("button", { className: "again" }, "start again");
     const buttons = make("div", { className: "buttons" }, this.drawChapterLink(), again);
@@ -191,6 +202,14 @@ export class Goal {
       dialog.close();
       this.restart();
     };
+    for (const [title, text] of hints) {
+      const choice = make("button", {}, title);
+      choice.onclick = () => {
+        dialog.close();
+        this.hint.show(title, text);
+      };
+      choices.append(choice);
+    }
   }
 
   drawChapterLink() {

@@ -135,12 +135,21 @@ export class Player {
 
     const table = make("div", { className: "table" }, this.view.root, this.controls.side);
     this.root = make("div", { className: "player" });
-    this.root.append(goal?.root ?? "", this.status, table, this.controls.row);
+    this.root.append(
+      goal?.root ?? "",
+      goal?.hint.root ?? "",
+      this.status,
+      table,
+      this.controls.row,
+    );
     this.root.onkeydown = (event) => this.controls.onKey(event);
     this.status.ariaLive = "polite";
 
     if (goal) goal.restart = () => this.interrupt(() => this.load(goal.puzzle.opening));
     if (goal) this.controls.removePlay();
+    // The engine may have to load first, and the reader can study the task meanwhile.
+    goal?.draw(null, script, false);
+    if (goal) this.status.append(make("p", {}, goal.instructions));
     this.connectControls(script);
     this.enqueue(() => this.begin(script));
   }

@@ -2,6 +2,7 @@
 //!
 //! `grader/live/hints/NAME.play` has the moves of that reader. Its comments are the puzzle's second
 //! hint and then its hint for the second star, each sentence before the moves that it describes.
+//! The line `start again` is not a move, but the button of that name.
 
 use crate::book::SCREENS;
 use crate::page::Page;
@@ -46,6 +47,23 @@ fn the_comments_of_each_script_are_the_hints_in_the_book() {
     }
 }
 
+/// Opens a hint, and makes its moves. The hint and the whole board must stay on the screen.
+fn follow(page: &mut Page, puzzle: &str, title: &str, moves: &[String]) {
+    page.click(".hints");
+    let place = if title == "Second hint" { 2 } else { 3 };
+    page.click(&format!(".choices > :nth-child({place})"));
+    for line in moves {
+        match line.as_str() {
+            "start again" => page.click(".hint .again"),
+            line => page.make(line),
+        }
+        page.point_at("document.querySelector('.hint .words')");
+    }
+    let shown = page.text(".hint .words").split_whitespace().collect::<Vec<_>>().join(" ");
+    assert_eq!(shown, format!("{title}. {}", hint(puzzle, title).join(" ")));
+    page.click(".hint .dismiss");
+}
+
 #[test]
 #[ignore = "needs the built book"]
 fn each_puzzle_is_won_by_clicks_along_its_hints() {
@@ -60,18 +78,16 @@ fn each_puzzle_is_won_by_clicks_along_its_hints() {
         page.visit(&format!("live.html#puzzle={name}"));
         let stored = format!("localStorage.getItem('tinykv-stars-{name}')");
 
-        first.iter().skip(opening.lines().count()).for_each(|line| page.make(line));
+        follow(&mut page, name, "Second hint", &first[opening.lines().count()..]);
         assert_eq!(page.0.eval(&stored), "1", "{name}, after its second hint");
-        for line in &second {
-            page.make(line);
-        }
+        follow(&mut page, name, "Hint for the second star", &second);
         assert_eq!(page.0.eval(&stored), "2", "{name}, after its last hint");
         assert!(page.text(".goal").starts_with("★★ Solved"), "{name}");
     }
 }
 
 /// Opens a puzzle, and makes the moves of its hints up to this star.
-fn win(page: &mut Page, puzzle: &str, stars: usize) {
+pub fn win(page: &mut Page, puzzle: &str, stars: usize) {
     page.visit(&format!("live.html#puzzle={puzzle}"));
     assert!(page.text(".player > .status").contains("Select"), "{puzzle} has no instructions");
     let opening = page.script().lines().count();
