@@ -50,6 +50,16 @@ function unfoldTarget() {
     if (boxes.length > 0) target.scrollIntoView();
 }
 
+// Nobody can unfold a box on paper, so the answers are open while the page is printed. A transcript
+// only repeats its figure, and stays folded.
+function unfoldForPrinting() {
+    const transcript = ':is(.still, p:has(> img[src*="stills/"])) + details';
+    const boxes = document.querySelectorAll(`main details:not([open], ${transcript})`);
+    for (const box of boxes) box.open = true;
+    const fold = () => boxes.forEach((box) => (box.open = false));
+    window.addEventListener("afterprint", fold, { once: true });
+}
+
 // The book has one light and one dark theme. A reader who once chose another of mdBook's themes
 // gets the nearest one.
 function keepTwoThemes() {
@@ -113,5 +123,6 @@ window.addEventListener("load", () => {
     unfoldTarget();
 });
 window.addEventListener("hashchange", unfoldTarget);
+window.addEventListener("beforeprint", unfoldForPrinting);
 // A table in a folded box has no width yet.
 document.addEventListener("toggle", markWideBoxes, true);

@@ -97,7 +97,7 @@ fn the_kit_has_the_type_and_the_colours_of_the_palette() {
     assert!(kit(&model).contains(sans), "the drawings lack the palette's type, {sans}");
 
     let (light_kit, dark_kit) = kit(&model).split_once(DARK).unwrap();
-    let (light_palette, dark_palette) = palette.split_once(DARK).unwrap();
+    let (light_palette, dark_palette) = palette.split_once("(prefers-color-scheme: dark)").unwrap();
     for (theme, style, colours) in
         [("light", light_kit, light_palette), ("dark", dark_kit, dark_palette)]
     {
