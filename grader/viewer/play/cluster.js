@@ -5,10 +5,12 @@
 // her map and her request (route.js), and below the grid the scheduler's plans.
 //
 // Epochs and tombstones would crowd the board. They are in the menus, and are drawn only while the
-// caption names them. A question's figure always has them, since it has no menus.
+// caption names them, or while a copy has missed a change of its members. A question's figure
+// always has them, since it has no menus.
 //
 // A tour can introduce these parts:
 //
+// - `room`: how full each store is. Only a tour has this part.
 // - `regions`: the names, ranges and colours of the regions.
 // - `request`: the arrow of the last request. `retry` adds the attempt after a refusal.
 // - `map`: Ann's map of the regions.
@@ -17,7 +19,7 @@
 // - `details`: the steps of the plans, and the roles, epochs and tombstones of the copies.
 
 import { colourWords, regionColour, shareRegionColours, withColour } from "./colours.js";
-import { drawCopy, epochText, fitKeys, inGrid, moveCopies } from "./copies.js";
+import { drawCopy, epochText, fitKeys, inGrid, moveCopies, showsConfVer } from "./copies.js";
 import { make, scroller, span } from "./dom.js";
 import { drawLogs } from "./logs.js";
 import { drawRoute } from "./route.js";
@@ -34,11 +36,15 @@ import { drawRoute } from "./route.js";
  * @property {boolean} hasTombstones
  * @property {boolean} [isPlain] True if even the menus have no epochs and no logs.
  * @property {boolean} isNarrow True if a column has no room for a phrase.
+ * @property {boolean} [hasRoom] True if each store says how full it is.
  * @property {string} [askedKey] The key of the last request.
  */
 
 /** In pixels: the column of the stores' names, and the least that a phrase and a region need. */
 const CLUSTER_WIDTHS = { names: 56, phrase: 104, region: 54, logsInMenu: 310 };
+
+/** The number of keys for which a store has room, in the story of a tour. */
+const ROOM_OF_STORE = 6;
 
 /**
  * @param {BoardView} view
@@ -57,7 +63,7 @@ export function fillCluster(view, { main, side, general }, picture, { earlier, s
   side.append(general);
   shareRegionColours(surroundingsOf(view.root), picture.regions);
 
-  box.after(drawClusterLegend(picture, box.scrollWidth > box.clientWidth));
+  box.after(drawClusterLegend(picture, style, box.scrollWidth > box.clientWidth));
   fitKeys(grid);
   box.scrollTo(scrollLeft, 0);
   scrollToNews(box);
@@ -104,6 +110,7 @@ function clusterStyle(view, { caption, regions, request }, width) {
     hasEpochs: !view.isPlain && /version|epoch/.test(named),
     hasTombstones: /tombstone/.test(named),
     isNarrow: hasNarrowColumns(regions, width),
+    hasRoom: view.parts?.has("room"),
     askedKey: view.shows("request") ? request?.key : undefined,
   };
 }
@@ -148,20 +155,32 @@ function drawRegionGrid({ regions, stores }, style) {
  * @param {DrawnRegion[]} regions
  * @param {ClusterStyle} style
  */
-function drawStoreName({ id, states, moves }, regions, { thing }) {
+function drawStoreName({ id, states, moves }, regions, { thing, hasRoom }) {
   const state = states.join(", ");
   const removed = regions.filter(({ peers }) => peers[id - 1].role === "tombstone");
   const sentences = [`Store ${id}: ${state || "up"}.`];
   for (const region of removed) sentences.push(`It has a tombstone of r${region.id}.`);
   const choices = [{ text: sentences.join(" "), moves }];
-  return thing(`store ${id}`, "head", choices, make("b", {}, `s${id}`), span("state", state));
+  const note = hasRoom && !state ? drawRoom(id, regions) : span("state", state);
+  return thing(`store ${id}`, "head", choices, make("b", {}, `s${id}`), note);
+}
+
+/**
+ * @param {number} store
+ * @param {DrawnRegion[]} regions
+ */
+function drawRoom(store, regions) {
+  const { length } = regions.flatMap(({ peers }) => peers[store - 1].keys ?? []);
+  if (length >= ROOM_OF_STORE) return span("room full", "full");
+  return span("room", `${length} of ${ROOM_OF_STORE}`);
 }
 
 /**
  * @param {DrawnRegion} region
  * @param {ClusterStyle} style
  */
-function drawRegionName(region, { thing, hasEpochs, isNarrow, isPlain }) {
+function drawRegionName(region, style) {
+  const { thing, hasEpochs, isNarrow, isPlain } = style;
   const { id, epoch, keys, moves } = region;
   const count = `${keys} ${keys === 1 ? "key" : "keys"}`;
   const text = `Region ${id}: ${rangeInWords(region)}. It holds ${count}.`;
@@ -174,7 +193,9 @@ function drawRegionName(region, { thing, hasEpochs, isNarrow, isPlain }) {
   const range = span("range", isNarrow ? shortRange(region) : rangeInWords(region));
   const header = thing(`region ${id}`, "region", choices, name, range);
   const [, version] = epoch;
-  if (hasEpochs) header.append(span("epoch", isNarrow ? `v${version}` : `version ${version}`));
+  const inWords = isNarrow ? `v${version}` : `version ${version}`;
+  if (showsConfVer(region, style)) header.append(span("epoch", epochText(epoch)));
+  else if (hasEpochs) header.append(span("epoch", inWords));
   return withColour(header, regionColour(id));
 }
 
@@ -207,13 +228,17 @@ function drawRegionLogs({ peers }) {
 /**
  * Explains only the signs that the board has now.
  * @param {ClusterPicture} picture
+ * @param {ClusterStyle} style
  * @param {boolean} scrolls
  */
-function drawClusterLegend({ regions }, scrolls) {
+function drawClusterLegend({ regions }, style, scrolls) {
   const notes = ["A box is a copy, and ♛ marks the leader."];
   const copies = regions.flatMap(({ peers }) => peers);
   if (scrolls) notes.unshift(`${regions.length} regions: scroll sideways.`);
   if (copies.some(({ isOld }) => isOld)) notes.push("A dashed box is out of date.");
+  if (regions.some((region) => showsConfVer(region, style))) {
+    notes.push("v is the version, and c the conf_ver.");
+  }
   if (regions.some(({ differing }) => differing.length > 0)) {
     notes.push("The copies disagree about a red key.");
   }

@@ -40,6 +40,18 @@ export function epochText([confVer, version]) {
 }
 
 /**
+ * Returns true if a board writes both numbers of a region's epoch. It does while a running copy has
+ * missed a change of the members, because only `conf_ver` tells that copy from the others.
+ * @param {DrawnRegion} region
+ * @param {ClusterStyle} style
+ */
+export function showsConfVer({ epoch: [confVer], peers }, { shows, isPlain }) {
+  const isBehind = (/** @type {DrawnPeer} */ { role, epoch, isOld }) =>
+    isOld && role !== "down" && epoch !== null && epoch[0] < confVer;
+  return shows("details") && !isPlain && peers.some(isBehind);
+}
+
+/**
  * Puts an element into the grid, whose rows and columns count from 1.
  * @param {HTMLElement} element
  * @param {number | string} row
@@ -70,7 +82,8 @@ export function drawCopy(region, store, style) {
   copy.classList.toggle("wrong", Boolean(peer.coveredBy && peer.epoch));
   if (kind === "leader" && style.shows("leaders")) copy.append(span("crown", "♛"));
 
-  const notes = copyNotes(peer, kind, style).map((note) => span("note", note));
+  const hasEpochs = style.hasEpochs || showsConfVer(region, style);
+  const notes = copyNotes(peer, kind, { ...style, hasEpochs }).map((note) => span("note", note));
   copy.append(span("contents", ...drawCopyKeys(region, peer, kind, style), ...notes));
   const owner = kind === "covered" ? peer.coveredBy : region.id;
   return withColour(copy, style.shows("regions") ? regionColour(owner ?? 0) : "var(--c8)");

@@ -16,7 +16,9 @@
 // the grid line in its middle.
 //
 // A tour can hide these parts: `versions` (all but the newest), `time` (the axis), `snapshots`
-// (their lines, and the marks of reads) and `primaries`.
+// (their lines, and the marks of reads) and `primaries`. Only a tour has the part `machines`, which
+// draws each key on a machine of its own. A game has one store, but the protocol treats each key
+// alone, so the same requests would have the same results on several.
 
 import { clientColour, withColour } from "./colours.js";
 import { capitalize, make, scroller, span } from "./dom.js";
@@ -34,6 +36,7 @@ const FIRST_TIME_COLUMN = 2;
 /**
  * @typedef {object} TimelineOptions
  * @property {(part: string) => boolean} [shows] Returns false for a part that is hidden.
+ * @property {boolean} [hasMachines] If true, each band is a machine.
  * @property {boolean} [isForPaper] If true, versions are points, and no snapshot has a line. The
  *   picture then no longer gives away which version a read sees.
  */
@@ -43,9 +46,11 @@ const FIRST_TIME_COLUMN = 2;
  * @param {TxnPicture | FigureOf<"timeline">} picture
  * @param {TimelineOptions} options
  */
-export function drawTimeline(picture, { shows = () => true, isForPaper = false } = {}) {
+export function drawTimeline(picture, options = {}) {
+  const { shows = () => true, hasMachines = false, isForPaper = false } = options;
   const timeline = new Timeline(picture, shows, isForPaper);
   timeline.draw();
+  if (hasMachines) timeline.drawMachines();
   return [
     scroller("store", "the versions and locks of each key", timeline.grid),
     make("p", { className: "legend" }, timeline.explain(picture.moreKeys)),
@@ -154,6 +159,13 @@ class Timeline {
     this.drawLock(key);
   }
 
+  drawMachines() {
+    this.grid.classList.add("machines");
+    for (const [place, band] of this.grid.querySelectorAll(".band").entries()) {
+      band.append(span("machine", `machine ${place + 1}`));
+    }
+  }
+
   /** @param {Key} key */
   drawVersions(key) {
     const versions = key.records.filter(isVersion);
@@ -162,12 +174,27 @@ class Timeline {
     }
     for (const [place, version] of versions.entries()) {
       const bar = drawVersionBar(version);
+      if (this.marksDecisions && this.isPrimary(key, version)) this.markPrimary(key, version, bar);
       this.putOnKey(bar, { key: key.name, spot: "record", at: version.at });
-      if (this.marksDecisions && this.isPrimary(key, version)) bar.append(span("role", "primary"));
       if (this.isForPaper) continue;
       const next = versions.at(place + 1);
       bar.style.gridColumnEnd = String(next ? this.column(next.at) : this.endColumn);
     }
+  }
+
+  /**
+   * Gives a bar its badge. A later mark on the bar would cover the badge, so an invisible copy then
+   * widens the bar's first column.
+   * @param {Key} key
+   * @param {Version} version
+   * @param {HTMLElement} bar
+   */
+  markPrimary(key, { at }, bar) {
+    bar.append(span("role", "primary"));
+    const marks = [...key.records, ...this.reads.filter((read) => read.key === key.name)];
+    if (marks.every((mark) => mark.at <= at)) return;
+    const strut = span("strut", bar.cloneNode(true));
+    this.put(strut, barRows(this.versionRow(key)), `${this.column(at)}`);
   }
 
   /**

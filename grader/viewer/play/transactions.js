@@ -36,7 +36,8 @@ export function fillTransactions(view, { main, side, general }, picture, board) 
     return;
   }
 
-  main.append(...drawTimeline(picture, { shows: (part) => view.shows(part) }));
+  const hasMachines = view.parts?.has("machines");
+  main.append(...drawTimeline(picture, { shows: (part) => view.shows(part), hasMachines }));
   // The newest timestamp is on the right.
   main.querySelector(".store")?.scrollTo(SCROLL_END, 0);
   if (picture.request && view.shows("request") && main.parentElement) {

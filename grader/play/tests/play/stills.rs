@@ -194,3 +194,29 @@ fn a_game_that_plays_by_itself_tells_only_what_matters() {
         }
     }
 }
+
+#[test]
+#[ignore = "needs the built book"]
+fn a_board_shows_the_epoch_of_a_copy_that_has_missed_its_removal() {
+    let mut page = Page::of_book();
+    page.visit("live.html#still=late-store");
+    assert_eq!(page.text(".region .epoch"), "v1 c4");
+    assert_eq!(page.text(".peer.old .note"), "v1 c1");
+    page.click(".step");
+    page.says("you were removed");
+}
+
+#[test]
+#[ignore = "needs the built book"]
+fn a_board_that_fits_does_not_scroll_and_no_read_covers_a_primary() {
+    let mut page = Page::of_book();
+    let gap = "document.querySelector('.reading').getBoundingClientRect().left
+        - document.querySelector('.version[data-of] .role').getBoundingClientRect().right";
+    for (width, height) in [(748, 600), SCREENS[1]] {
+        page.0.resize(width, height);
+        page.visit("live.html#still=old-map");
+        assert!(!page.text(".legend").contains("scroll"), "at {width}");
+        page.visit("live.html#still=half-a-transfer");
+        assert!(page.0.eval(gap).as_f64() >= Some(0.), "at {width}");
+    }
+}
