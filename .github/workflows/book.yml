@@ -32,8 +32,8 @@ jobs:
       - run: rustup target add wasm32-unknown-unknown
       - run: cargo grade book --no-open
         env:
-          # The page for a wrong address finds its styles below this path.
-          MDBOOK_OUTPUT__HTML__SITE_URL: /${{ github.event.repository.name }}/
+          # The page for a wrong address finds its styles here, and the preview of a link its image.
+          MDBOOK_OUTPUT__HTML__SITE_URL: https://${{ github.repository_owner }}.github.io/${{ github.event.repository.name }}/
       - name: Record the live page
         run: >
           cargo grade view stage2ab::figures::figure_8_an_old_entry_on_a_majority_is_not_committed

@@ -1,15 +1,14 @@
 // The book's front page: a tour, and the reader's stars beside the links to the puzzles.
 //
 // front.html has all words and links, so the page also reads well without this script. The address
-// `#tour=NAME` chooses the tour. Its first board is in the page, so it waits for no module.
+// chooses the tour and its step, as tour.js describes. This page never loads a module.
 //
 // This page's address once belonged to the overview. So an unknown anchor is sent on to there.
 
 import { bestStars, drawStars } from "./goal.js";
-import { Reference } from "./reference.js";
 import { followBookTheme } from "./theme.js";
-import { TourView, drawExits } from "./tour.js";
-/** @import { Board, BookData, Tour } from "./types.js" */
+import { TOUR_WORDS, TourView } from "./tour.js";
+/** @import { BookData } from "./types.js" */
 
 /**
  * `grader/play/src/book/front.rs` puts this into the page.
@@ -17,65 +16,58 @@ import { TourView, drawExits } from "./tour.js";
  */
 const data = JSON.parse(document.getElementById("data")?.textContent ?? "");
 
-const reference = new Reference();
+let hasTour = false;
 
-/** @type {Tour | undefined} */
-let shownTour;
-
-/**
- * Returns a text of front.html.
- * @param {string} name
- */
-function wordOf(name) {
-  return document.querySelector(`[data-word="${name}"]`)?.textContent?.trim() ?? "";
+/** Returns the labels of a tour, in the language of front.html. */
+function readTourWords() {
+  const wordOf = (/** @type {string} */ name) =>
+    document.querySelector(`[data-word="${name}"]`)?.textContent?.trim();
+  const pairs = Object.keys(TOUR_WORDS).map((name) => [name, wordOf(name)]);
+  return /** @type {typeof TOUR_WORDS} */ (Object.fromEntries(pairs));
 }
 
 /** Shows the tour that the address names. An anchor of this page leaves the tour as it is. */
 function followAddress() {
   const anchor = location.hash.slice(1);
-  const name = new URLSearchParams(anchor).get("tour");
-  const isSection = name === null && anchor !== "";
+  const address = new URLSearchParams(anchor);
+  const isSection = !address.has("tour") && anchor !== "";
   if (isSection && !document.getElementById(anchor)) {
     location.replace(`overview.html#${anchor}`);
     return;
   }
-  if (isSection && shownTour) return;
-  showTour(data.tours.find((tour) => tour.name === name) ?? data.tours[0]);
+  if (isSection && hasTour) return;
+  showTour(new TourView(data, address, readTourWords()));
 }
 
-/** @param {Tour} tour */
-function showTour(tour) {
+/** @param {TourView} view */
+function showTour(view) {
+  const { name } = view.tour;
   for (const title of document.querySelectorAll("h1 [data-tour]")) {
-    title.toggleAttribute("hidden", title.getAttribute("data-tour") !== tour.name);
+    title.toggleAttribute("hidden", title.getAttribute("data-tour") !== name);
   }
   for (const card of document.querySelectorAll(".tour-cards a")) {
-    card.ariaCurrent = String(card.getAttribute("data-tour") === tour.name);
+    card.ariaCurrent = String(card.getAttribute("data-tour") === name);
   }
-  const exits = drawExits(tour, wordOf("puzzle"), wordOf("game"));
-  const words = { back: wordOf("back"), next: wordOf("next"), step: wordOf("step") };
-  const view = new TourView({ play: playStep }, tour, exits, words);
-  document.getElementById("tour-box")?.replaceChildren(view.root);
+  view.showIn(document.getElementById("tour-box"));
+  view.onTurn = () => passToTwin(view.anchor());
+  passToTwin(view.anchor());
 
-  // The reader has come from a card, which is below the tour.
-  if (shownTour) {
+  // The reader may have come from a card, which is below the tour.
+  if (hasTour) {
     scrollTo(0, 0);
     view.next.focus({ preventScroll: true });
   }
-  shownTour = tour;
+  hasTour = true;
 }
 
 /**
- * @param {string} script
- * @returns {Promise<{ board: Board }>}
+ * Makes the link to the other language lead to this step.
+ * @param {string} anchor
  */
-async function playStep(script) {
-  const still = Object.values(data.stills).find((one) => one.script === script);
-  if (still) return still.played;
-  try {
-    return await reference.ask({ request: { script } });
-  } catch (cause) {
-    throw new Error(wordOf("stuck"), { cause });
-  }
+function passToTwin(anchor) {
+  const twin = document.querySelector(".twin");
+  const [page] = twin?.getAttribute("href")?.split("#") ?? [];
+  twin?.setAttribute("href", page + anchor);
 }
 
 /** Puts the reader's stars before each puzzle, and their sum into the header. */

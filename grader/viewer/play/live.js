@@ -2,7 +2,7 @@
 //
 // The address says what to show:
 //
-//   #tour=NAME         a tour; without a name, the first one
+//   #tour=NAME         a tour; without a name, the first one; it may be followed by `&step=NUMBER`
 //   #example=NAME      a script of docs/scripts, at its end; with `&rewind`, at its start
 //   #still=NAME        the same script, at the move of its still
 //   #puzzle=NAME       a puzzle
@@ -19,7 +19,7 @@ import { Practice } from "./practice.js";
 import { Reference } from "./reference.js";
 import { withStills } from "./stills.js";
 import { followBookTheme } from "./theme.js";
-import { TourView, drawExits } from "./tour.js";
+import { TourView } from "./tour.js";
 import { scriptUpTo } from "./turns.js";
 /** @import { BookData, Engine, Puzzle } from "./types.js" */
 
@@ -29,11 +29,25 @@ import { scriptUpTo } from "./turns.js";
  */
 const data = JSON.parse(document.getElementById("data")?.textContent ?? "");
 
-const reference = new Reference();
+const reference = new Reference(data.has_modules, showLoading);
 
 /** A damaged link may be huge, so its report quotes only a few parts, and only their beginnings. */
 const QUOTED_PARTS = 3;
 const QUOTED_LETTERS = 80;
+
+/**
+ * Tells the reader of a game that it waits for a module. The practice says that itself.
+ * @param {boolean} isLoading
+ */
+function showLoading(isLoading) {
+  const note = document.querySelector(".loading");
+  note?.replaceChildren(isLoading ? "Loading the code that runs this game, about 1 MB…" : "");
+}
+
+/** @param {string} title */
+function setTitle(title) {
+  document.title = `${title} - TinyKV in Rust`;
+}
 
 /** @param {Record<string, string>} parts */
 function hashOf(parts) {
@@ -46,20 +60,20 @@ function openAddress() {
   drawContents();
   const stages = address.get("practice");
   if (stages !== null) openPractice(stages.split(",").filter(Boolean));
-  else if (address.has("tour")) openTour(address.get("tour"));
+  else if (address.has("tour")) openTour(address);
   else openGame(address);
 }
 
-/** @param {string | null} name */
-function openTour(name) {
-  const tour = data.tours.find((one) => one.name === name) ?? data.tours[0];
-  const exits = drawExits(tour, "First puzzle", "Play freely");
-  const view = new TourView(createEngine(undefined), tour, exits);
-  document.querySelector("main")?.replaceChildren(view.root);
+/** @param {URLSearchParams} address */
+function openTour(address) {
+  const view = new TourView(data, address);
+  setTitle(view.tour.title);
+  view.showIn(document.querySelector("main"));
 }
 
 /** @param {string[]} stages */
 function openPractice(stages) {
+  setTitle("Questions for practice");
   const practice = new Practice(() => reference.drawQuestions(stages));
   document.querySelector("main")?.replaceChildren(practice.root);
 }
@@ -72,6 +86,7 @@ function openGame(address) {
 
   const player = createPlayer(script, puzzle);
   player.name = puzzle?.name ?? example?.name ?? player.name;
+  setTitle(titleOf(player.name));
   // A shared solution must not give away its end before the reader has seen the goal.
   const isSharedSolution = puzzle !== undefined && address.has("script");
   if (address.has("rewind") || isSharedSolution) player.beginsAt = 0;
@@ -126,8 +141,20 @@ function createPlayer(script, puzzle) {
   const links = {
     chapter: `break-it.html#${puzzle.name}`,
     next: hashOf({ puzzle: puzzleAfter(puzzle).name }),
+    tour: linkToTourAfter(puzzle),
   };
   return new Player(engine, script, new Goal(puzzle, engine, links));
+}
+
+/**
+ * Returns the address of the next tour, if another one has led to this puzzle. A chapter's frame is
+ * no place for a tour.
+ * @param {Puzzle} puzzle
+ */
+function linkToTourAfter(puzzle) {
+  const at = data.tours.findIndex((tour) => tour.puzzle === puzzle.name);
+  const next = at >= 0 && parent === window ? data.tours.at(at + 1) : undefined;
+  return next && hashOf({ tour: next.name });
 }
 
 /**

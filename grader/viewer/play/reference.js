@@ -77,13 +77,27 @@ async function compilePacked(base64) {
 function loadPacked(src) {
   const script = make("script", { src: inBook(src) });
   document.head.append(script);
-  const missing =
-    `This copy of the book lacks ${src}, so it cannot run any code. Use the book of a ` +
-    'release, or run "cargo grade book".';
   return new Promise((resolve, reject) => {
     script.onload = () => resolve(script.dataset.module ?? "");
-    script.onerror = () => reject(new NoEngine(missing));
+    // A script does not say why it has failed, but a disk has no connection to lose.
+    script.onerror = () => reject(location.protocol === "file:" ? lackOf(src) : lossOf(src));
   });
+}
+
+/** @param {string} src */
+function lackOf(src) {
+  return new NoEngine(
+    `This copy of the book lacks ${src}, so it cannot run any code. Use the book of a ` +
+      'release, or run "cargo grade book".',
+  );
+}
+
+/** @param {string} src */
+function lossOf(src) {
+  return new NoEngine(
+    `The code that runs this page (${src}) did not arrive. Check your connection. Then try ` +
+      "again, or reload the page.",
+  );
 }
 
 /**
@@ -112,9 +126,34 @@ function readBuffer(live) {
 }
 
 export class Reference {
-  games = new LazyModule(() => loadPacked("games.js"));
-  regions = new LazyModule(() => loadPacked("regions.js"));
-  questions = new LazyModule(() => loadPacked("questions.js"));
+  games = new LazyModule(() => this.load("games.js"));
+  regions = new LazyModule(() => this.load("regions.js"));
+  questions = new LazyModule(() => this.load("questions.js"));
+
+  /** The number of modules that are on their way. */
+  loading = 0;
+
+  /**
+   * @param {boolean} hasModules False if the book was built without them.
+   * @param {(isLoading: boolean) => void} onLoading Is called when a transfer begins or ends.
+   */
+  constructor(hasModules, onLoading) {
+    this.hasModules = hasModules;
+    this.onLoading = onLoading;
+  }
+
+  /** @param {string} src */
+  async load(src) {
+    if (!this.hasModules) throw lackOf(src);
+    this.countLoading(1);
+    return loadPacked(src).finally(() => this.countLoading(-1));
+  }
+
+  /** @param {number} change */
+  countLoading(change) {
+    this.loading += change;
+    this.onLoading(this.loading > 0);
+  }
 
   /**
    * Returns the turns of a script, and its game.

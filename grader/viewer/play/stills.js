@@ -1,8 +1,8 @@
 // Answers from the records of the stills, so that a first picture waits for no module.
 //
-// A record has the game's answer to one script; see grader/play/src/book/stills.rs. The player and
-// the tours do not know that. They ask their engine as always, and only a script without a record
-// reaches the module.
+// A record has the game's answer to one script; see grader/play/src/book/stills.rs. The player
+// does not know that. It asks its engine as always, and only a script without a record reaches the
+// module.
 
 /** @import { BookData, Engine } from "./types.js" */
 

@@ -2,14 +2,18 @@
 //
 // A tour is for a reader who knows nothing yet. So it never moves by itself, it offers no other
 // moves, and its board hides each part until a step has introduced it. The steps are in
-// `docs/tours`. Each is a script, which the engine plays on the real code, like any other game.
-// After the last step, the reader can go on in the free game or in the first puzzle.
+// `docs/tours`. Their pictures were recorded from the real code, and are part of the page, so no
+// step waits for anything. After the last step, the reader can go on to the first puzzle, to the
+// next tour or to the free game.
+//
+// The address `#tour=NAME&step=NUMBER` always names the step that is shown. A turn replaces the
+// address, so the browser's button "back" leaves the tour at once.
 
 import { BoardView } from "./board.js";
 import { colourWords } from "./colours.js";
 import { clamp, inBook, make, span } from "./dom.js";
 import { clientsOf } from "./person.js";
-/** @import { Board, Tour } from "./types.js" */
+/** @import { BookData, Tour } from "./types.js" */
 
 /** The keys that turn to another step, and how far. */
 const TOUR_KEYS = new Map([
@@ -17,107 +21,146 @@ const TOUR_KEYS = new Map([
   ["ArrowRight", 1],
 ]);
 
-/** The labels of the buttons, and what a screen reader says for the dots. */
-const TOUR_WORDS = { back: "Back", next: "Next", step: "step {at} of {count}" };
+/** The labels of the buttons, the links and the dots. front.html has them, too, for translation. */
+export const TOUR_WORDS = {
+  back: "Back",
+  next: "Next",
+  step: "step {at} of {count}",
+  puzzle: "First puzzle",
+  tour: "Next tour",
+  game: "Play freely",
+};
 
 export class TourView {
   view = new BoardView();
   guide = make("p", { className: "guide", ariaLive: "polite" });
   back = make("button", { className: "back" });
   next = make("button", { className: "next" });
-  dots = make("span", { className: "dots", role: "img" });
+  dots = make("span", { className: "dots", role: "group" });
 
-  /** The step that the reader has asked for. It may not be drawn yet. */
+  /** The step that is shown, from 0. */
   at = 0;
 
-  /** @type {number | null} The step that is drawn. */
-  drawn = null;
+  /** Is called after each turn to another step. */
+  onTurn = () => {};
 
   /**
-   * @param {{ play: (script: string) => Promise<{ board: Board }> }} engine
-   * @param {Tour} tour
-   * @param {HTMLElement[]} exits The links that replace Next at the last step.
+   * Shows the step that an address names. A wrong name gives the first tour, and a wrong number
+   * the nearest step.
+   * @param {Pick<BookData, "tours" | "stills">} book
+   * @param {URLSearchParams} address
    * @param {typeof TOUR_WORDS} words
    */
-  constructor(engine, tour, exits, words = TOUR_WORDS) {
+  constructor({ tours, stills }, address, words = TOUR_WORDS) {
+    this.tour = tours.find(({ name }) => name === address.get("tour")) ?? tours[0];
+    this.steps = this.tour.steps;
+    this.pictures = stills[`tour-${this.tour.name}`]?.pictures ?? {};
     this.words = words;
     this.back.textContent = words.back;
     this.next.textContent = words.next;
-    this.engine = engine;
-    this.steps = tour.steps;
-    this.exits = span("exits", ...exits);
+    this.exits = drawExits(this.tour, tours.at(tours.indexOf(this.tour) + 1), words);
+    this.dots.append(...this.steps.map((_, at) => this.drawDot(at)));
     // The sentence says all that matters, so the board needs neither clicks nor a screen reader.
     this.view.root.inert = true;
     this.view.root.lang = "en";
 
     const row = make("div", { className: "turns" }, this.back, this.next, this.exits, this.dots);
-    this.root = make("section", { className: "guided", ariaLabel: tour.title });
+    this.root = make("section", { className: "guided", ariaLabel: this.tour.title });
     this.root.append(this.view.root, this.guide, row);
     this.back.onclick = () => this.goTo(this.at - 1);
     this.next.onclick = () => this.goTo(this.at + 1);
-    this.root.onkeydown = ({ key }) => {
-      const distance = TOUR_KEYS.get(key);
-      if (distance) this.goTo(this.at + distance);
-    };
-    this.goTo(0);
+    const number = Number.parseInt(address.get("step") ?? "") || 1;
+    this.at = clamp(number - 1, 0, this.steps.length - 1);
   }
 
-  /** @param {number} wanted */
-  async goTo(wanted) {
-    const at = clamp(wanted, 0, this.steps.length - 1);
+  /**
+   * Puts the tour into a box, and gives it the arrow keys of the whole page.
+   * @param {Element | null} box
+   */
+  showIn(box) {
+    box?.replaceChildren(this.root);
+    document.onkeydown = (event) => this.onKey(event);
+    this.draw(false);
+  }
+
+  /** Returns the anchor of the step that is shown. */
+  anchor() {
+    return `#${new URLSearchParams({ tour: this.tour.name, step: String(this.at + 1) })}`;
+  }
+
+  /** @param {KeyboardEvent} event */
+  onKey({ key, altKey, ctrlKey, metaKey, shiftKey }) {
+    const distance = TOUR_KEYS.get(key);
+    const isForBrowser = altKey || ctrlKey || metaKey || shiftKey;
+    if (distance && !isForBrowser && this.root.isConnected) this.goTo(this.at + distance);
+  }
+
+  /** @param {number} at */
+  goTo(at) {
+    if (at === this.at || !this.steps[at]) return;
+    const earlier = this.steps[this.at].script;
+    const { script } = this.steps[at];
+    const hasMoved = at === this.at + 1 && script !== earlier && script.startsWith(earlier);
     this.at = at;
-    this.drawButtons();
-    this.root.ariaBusy = "true";
-    try {
-      const { board } = await this.engine.play(this.steps[at].script);
-      // The reader may have clicked again while the engine was loading.
-      if (this.at === at) this.draw(board);
-    } catch (error) {
-      this.guide.replaceChildren(error instanceof Error ? error.message : String(error));
-    }
-    if (this.at === at) this.root.ariaBusy = "false";
+    this.draw(hasMoved);
+    this.onTurn();
+    history.replaceState(null, "", this.anchor());
   }
 
-  /** @param {Board} board */
-  draw(board) {
+  /** @param {boolean} hasMoved True if the step continues the game of the one that was shown. */
+  draw(hasMoved) {
     const { say, parts, script } = this.steps[this.at];
+    const board = { panels: [], moves: [], help: [], picture: this.pictures[script] ?? null };
+    // The board gets the room that the text and the buttons leave, so they come first.
     this.guide.replaceChildren(...drawThought(say, clientsOf(board)));
-
-    const earlier = this.drawn === this.at - 1 ? this.steps[this.at - 1].script : null;
-    const hasMoved = earlier !== null && script !== earlier && script.startsWith(earlier);
+    this.drawButtons();
     this.view.parts = new Set(parts);
     this.view.draw(board, hasMoved);
-    this.drawn = this.at;
   }
 
   drawButtons() {
     const isLast = this.at === this.steps.length - 1;
-    const losesFocus = isLast && document.activeElement === this.next;
+    const leaving = isLast ? this.next : this.exits;
+    const losesFocus = leaving.contains(document.activeElement);
     this.back.ariaDisabled = String(this.at === 0);
     this.next.hidden = isLast;
     this.exits.hidden = !isLast;
-    if (losesFocus) this.exits.querySelector("a")?.focus();
+    if (losesFocus) (isLast ? this.exits.querySelector("a") : this.next)?.focus();
 
-    this.dots.ariaLabel = this.words.step
-      .replace("{at}", String(this.at + 1))
-      .replace("{count}", String(this.steps.length));
-    this.dots.replaceChildren(...this.steps.map((_, at) => span(at <= this.at ? "seen" : "")));
+    this.dots.ariaLabel = this.describeStep(this.at);
+    [...this.dots.children].forEach((dot, at) => dot.classList.toggle("seen", at <= this.at));
+  }
+
+  /** @param {number} at */
+  drawDot(at) {
+    // A keyboard has the arrows, and need not pass through all dots.
+    const dot = make("button", { title: this.describeStep(at), tabIndex: -1 });
+    dot.onclick = () => this.goTo(at);
+    return dot;
+  }
+
+  /** @param {number} at */
+  describeStep(at) {
+    const count = String(this.steps.length);
+    return this.words.step.replace("{at}", String(at + 1)).replace("{count}", count);
   }
 }
 
 /**
- * Draws the links with which a tour ends: to its puzzle, and to a free game from its last board.
+ * Draws the links that replace Next at the last step. The free game begins with the last board.
  * @param {Tour} tour
- * @param {string} puzzleLabel
- * @param {string} gameLabel
+ * @param {Tour | undefined} nextTour
+ * @param {typeof TOUR_WORDS} words
  */
-export function drawExits(tour, puzzleLabel, gameLabel) {
+function drawExits(tour, nextTour, words) {
   const puzzle = new URLSearchParams({ puzzle: tour.puzzle });
   const game = new URLSearchParams({ script: tour.steps.at(-1)?.script ?? "" });
-  return [
-    make("a", { href: inBook(`live.html#${puzzle}`), className: "first" }, puzzleLabel),
-    make("a", { href: inBook(`live.html#${game}`) }, gameLabel),
-  ];
+  return span(
+    "exits",
+    make("a", { href: inBook(`live.html#${puzzle}`), className: "first" }, words.puzzle),
+    nextTour ? make("a", { href: `#tour=${nextTour.name}`, className: "sequel" }, words.tour) : "",
+    make("a", { href: inBook(`live.html#${game}`), className: "free" }, words.game),
+  );
 }
 
 /**

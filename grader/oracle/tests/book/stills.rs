@@ -3,9 +3,10 @@
 //! Only hashes are compared, so these tests need no browser.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::path::PathBuf;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use story::script::without_stages;
 
 use crate::motif::{IMAGES, Motif, RECORDS};
@@ -32,7 +33,9 @@ fn is_outdated(motif: &Motif) -> bool {
         serde_json::from_str(&read(format!("{RECORDS}/{}.json", motif.name))).unwrap();
     // The book's modules ignore a script's stage, too.
     let played = play(&without_stages(&motif.script_up_to(motif.at)));
-    record["hash"] != motif.hash(&played.board)
+    let Ok(pictures) = motif.pictures(|script| Ok::<_, Infallible>(play(script).board));
+    let recorded = record.get("pictures").cloned().unwrap_or_else(|| json!({}));
+    record["hash"] != motif.hash(&played.board) || recorded != json!(pictures)
 }
 
 #[test]

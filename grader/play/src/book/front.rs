@@ -16,15 +16,15 @@ use grader::grading::view;
 use serde::Serialize;
 use story::tour::{TOURS, Tour};
 
-use super::Edition;
+use super::motif::still_of;
 use super::player::BookData;
 use super::stills::Still;
+use super::{Edition, preview};
 use crate::page;
 
 pub const PAGE: &str = include_str!("../../../viewer/play/front.html");
 const STYLE: &str = include_str!("../../../viewer/play/front.css");
 const CODE: &str = concat!(
-    include_str!("../../../viewer/play/reference.js"),
     include_str!("../../../viewer/play/theme.js"),
     include_str!("../../../viewer/play/tour.js"),
     include_str!("../../../viewer/play/front.js")
@@ -48,8 +48,14 @@ struct FrontData<'a> {
 /// Writes the front page and the chapters' colours. All other pages must be in the book already.
 pub fn write(book: &Path, data: &BookData) -> Result<()> {
     view::write(&book.join(COLOURS_FILE), COLOURS)?;
+    let page = page(data, |name| book.join(name).exists());
+    view::write(&book.join("index.html"), &preview::add(&page, Edition::English))
+}
+
+/// Returns the English front page. `exists` says whether the book has a page.
+pub fn page(data: &BookData, exists: impl Fn(&str) -> bool) -> String {
     let page = link_twin(PAGE, &Edition::English.link_to_twin("index.html"));
-    write_page(book, &page, &data.tours, data)
+    fill(&page, &data.tours, data, exists)
 }
 
 /// Puts the link to the other language into the front page's header.
@@ -57,13 +63,11 @@ pub fn link_twin(page: &str, link: &str) -> String {
     page.replacen("<!-- twin -->", link, 1)
 }
 
-/// Writes the front page of one edition into its folder.
-pub fn write_page(folder: &Path, page: &str, tours: &[Tour], data: &BookData) -> Result<()> {
-    let page = without_dead_links(page, |page| folder.join(page).exists());
-    let page = page.replace("/* front.css */", STYLE);
-    let stills = data.stills.iter().filter(|(name, _)| !data.examples.contains_key(*name));
-    let data = FrontData { tours, stills: stills.collect() };
-    view::write(&folder.join("index.html"), &page::bundle(&page, CODE, &data))
+/// Puts the styles, the code and the tours into the front page of one edition.
+pub fn fill(page: &str, tours: &[Tour], data: &BookData, exists: impl Fn(&str) -> bool) -> String {
+    let page = without_dead_links(page, exists).replace("/* front.css */", STYLE);
+    let stills = tours.iter().filter_map(|tour| data.stills.get_key_value(&still_of(tour)));
+    page::bundle(&page, CODE, &FrontData { tours, stills: stills.collect() })
 }
 
 /// Gives a chapter the colours of the front page, and turns its names of tours into links.

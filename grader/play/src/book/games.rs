@@ -60,6 +60,10 @@ impl Games {
         Ok(Games { obstacle: Some(obstacle), ..games })
     }
 
+    pub fn has_modules(&self) -> bool {
+        !self.modules.is_empty()
+    }
+
     fn read(book: &Path) -> Option<Self> {
         let read = |name: &str| fs::read_to_string(book.join(name)).ok();
         let Label { release, puzzles } = serde_json::from_str(&read(LABEL)?).ok()?;
@@ -68,7 +72,7 @@ impl Games {
     }
 
     pub fn write(&self, book: &Path) -> Result<()> {
-        if self.modules.is_empty() {
+        if !self.has_modules() {
             // Without mdBook, nothing else has removed the modules of another release.
             for name in MODULES {
                 fs::remove_file(book.join(name)).ok();

@@ -55,7 +55,7 @@ fn join_address(scheme: &str, host: &str, path: &str) -> String {
 }
 
 /// Returns true if text needs no escaping in an address or in HTML.
-fn is_plain(text: &str) -> bool {
+pub fn is_plain(text: &str) -> bool {
     text.chars().all(|c| c.is_ascii_alphanumeric() || "/._-~:".contains(c))
 }
 

@@ -3,16 +3,18 @@
 //! mdBook makes the pages. This module adds one more, the [player], and a script that shows it in
 //! place of each of the [stills]. So the Markdown stays plain. The player draws a still from its
 //! record, and loads a module of the [games] only when the reader makes a move. So a book that was
-//! built without the modules still has all of its pictures.
+//! built without the modules still has all of its pictures, and its tours.
 //!
 //! The [`chinese`] edition is a folder of that book, and shares its pictures and games.
 
 mod chinese;
+mod cover;
 mod front;
 mod games;
 mod links;
 mod motif;
 pub mod player;
+mod preview;
 mod stills;
 
 use std::fs;
@@ -46,7 +48,7 @@ pub struct Options {
     /// The repository's web address, for links to the sources (default: git's remote `origin`)
     #[arg(long, value_name = "URL")]
     repository: Option<String>,
-    /// For authors: draw the pictures of the scripts that have changed, and build no book
+    /// For authors: draw the pictures of scripts, tours and the front page, and build no book
     #[arg(long, conflicts_with_all = ["reference", "repository"])]
     stills: bool,
     /// Draw all pictures, as is needed after a change of the page's code
@@ -121,11 +123,16 @@ pub fn build(options: &Options) -> Result<bool> {
     // This comes before mdBook, which empties its folder.
     let games = Games::gather(reference, &book)?;
     missing.extend(games.obstacle.iter().map(|why| format!("The games were not built: {why}")));
-    let data = BookData::read(&root, &games.puzzles)?;
+    let data = BookData::read(&root, &games)?;
+    for tour in data.unrecorded_tours() {
+        missing.push(format!(
+            "The tour `{tour}` has steps without a picture. Record them:\n  cargo grade book --stills"
+        ));
+    }
 
     let mdbook = mdbook(&root, &book).output();
     games.write(&book)?;
-    view::write(&live, &player::page(&data))?;
+    view::write(&live, &preview::add(&player::page(&data), Edition::English))?;
     match mdbook {
         Err(e) if e.kind() == ErrorKind::NotFound => missing.push(
             "The chapters were not built: mdBook is missing. Install it:\n  cargo install mdbook --version 0.5.2 --locked".into(),
@@ -190,6 +197,7 @@ fn extend_pages(
             page = chinese::dress(&page);
         }
         page = front::dress(&mark_stills(page, edition, data), edition);
+        page = preview::add(&page, edition);
         page = page.replace("</body>", &format!("<script type=module>{CHAPTER}</script></body>"));
         view::write(&path, &page)?;
     }

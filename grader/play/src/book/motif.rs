@@ -2,6 +2,9 @@
 //!
 //! `grader/oracle/tests/book/stills.rs` includes this file, so that it checks the same hash.
 
+use std::collections::BTreeMap;
+
+use serde_json::Value;
 use sim::play::{Board, Line};
 use story::script::Outline;
 use story::tour::Tour;
@@ -22,6 +25,13 @@ pub struct Motif {
     pub at: usize,
     /// The parts of the board that a tour shows. An example shows all.
     pub parts: Option<Vec<String>>,
+    /// The script of each step of a tour. An example has none.
+    pub steps: Vec<String>,
+}
+
+/// Returns the name of a tour's still.
+pub fn still_of(tour: &Tour) -> String {
+    format!("tour-{}", tour.name)
 }
 
 impl Motif {
@@ -30,15 +40,29 @@ impl Motif {
         let turns = Outline::of(script).turns;
         let has_show = |text: &str| Line::all(text).iter().any(|line| line.words == ["show"]);
         let at = turns.iter().position(|turn| has_show(&turn.text)).unwrap_or(turns.len() - 1);
-        Motif { name: name.into(), script: script.into(), at, parts: None }
+        Motif { name: name.into(), script: script.into(), at, parts: None, steps: Vec::new() }
     }
 
     /// Chooses the tour's first step.
     pub fn of_tour(tour: &Tour) -> Self {
         let step = tour.steps.first().cloned().unwrap_or_default();
         let at = Outline::of(&step.script).turns.len() - 1;
-        let name = format!("tour-{}", tour.name);
-        Motif { name, script: step.script, at, parts: Some(step.parts) }
+        let steps = tour.steps.iter().map(|step| step.script.clone()).collect();
+        Motif { name: still_of(tour), script: step.script, at, parts: Some(step.parts), steps }
+    }
+
+    /// Returns the picture of each step, by its script. `play` returns the board after a script.
+    pub fn pictures<E>(
+        &self,
+        play: impl Fn(&str) -> Result<Board, E>,
+    ) -> Result<BTreeMap<String, Value>, E> {
+        let mut pictures = BTreeMap::new();
+        for script in &self.steps {
+            let mut picture = play(script)?.picture;
+            picture.sort_all_objects();
+            pictures.insert(script.clone(), picture);
+        }
+        Ok(pictures)
     }
 
     /// Returns the opening and this number of moves, as the page sends them to a game.

@@ -9,7 +9,8 @@ use story::script::Outline;
 use story::tour::{TOURS, Tour, TourFile};
 use story::wire::Puzzle;
 
-use super::motif::RECORDS;
+use super::games::Games;
+use super::motif::{RECORDS, still_of};
 use super::stills::Still;
 use crate::{files, page};
 
@@ -36,10 +37,12 @@ pub struct BookData {
     pub tours: Vec<Tour>,
     /// Empty in a starter that has never had the games.
     pub puzzles: Vec<Puzzle>,
+    /// False if the book was built without its WebAssembly modules.
+    pub has_modules: bool,
 }
 
 impl BookData {
-    pub fn read(root: &Path, puzzles: &[Puzzle]) -> Result<Self> {
+    pub fn read(root: &Path, games: &Games) -> Result<Self> {
         let examples = read_examples(root)?;
         let outline = |(name, script): (&String, &String)| (name.clone(), Outline::of(script));
         let outlines = examples.iter().map(outline).collect();
@@ -48,7 +51,17 @@ impl BookData {
             stills.insert(name, Still::read(&path)?);
         }
         let tours = read_tours(root)?;
-        Ok(BookData { examples, outlines, stills, tours, puzzles: puzzles.to_vec() })
+        let (puzzles, has_modules) = (games.puzzles.clone(), games.has_modules());
+        Ok(BookData { examples, outlines, stills, tours, puzzles, has_modules })
+    }
+
+    /// Returns the names of the tours that have a step without a recorded picture.
+    pub fn unrecorded_tours(&self) -> Vec<&str> {
+        let is_recorded = |tour: &Tour| {
+            let Some(still) = self.stills.get(&still_of(tour)) else { return false };
+            tour.steps.iter().all(|step| still.pictures.contains_key(&step.script))
+        };
+        self.tours.iter().filter(|tour| !is_recorded(tour)).map(|tour| &*tour.name).collect()
     }
 }
 

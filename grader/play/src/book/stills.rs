@@ -1,4 +1,4 @@
-//! `cargo grade book --stills`: draws a picture of each script, and of each tour's first step.
+//! `cargo grade book --stills`: draws a picture of each script, and records the tours.
 //!
 //! A *still* is the board at the decisive move of a script; a [`Motif`] says which move that is. It
 //! has two files, which are both committed:
@@ -7,6 +7,9 @@
 //! - The record, a [`Still`], has the game's answer. The built book draws the board from it, in the
 //!   reader's theme and width. So a chapter needs no module, and a starter has all pictures, too.
 //!
+//! The still of a tour is its first step. Its record also has the pictures of all other steps, so
+//! a tour never needs a module.
+//!
 //! The programs of the reference play the scripts, and the page's own code draws them in Chromium,
 //! on `easel.html`. That needs neither WebAssembly nor mdBook.
 //!
@@ -14,6 +17,7 @@
 //! data, but no pixels, because those differ between machines. The cost is that nothing notices a
 //! change of the page's code: its author must pass `--all`.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -31,6 +35,7 @@ use story::script::Outline;
 use story::wire::Answer;
 use tempfile::TempDir;
 
+use super::cover;
 use super::motif::{IMAGES, Motif, RECORDS};
 use super::player::{named_files, read_examples, read_tours};
 use crate::browser::{self, Browser};
@@ -69,6 +74,10 @@ pub struct Still {
     /// The game's answer to `script`, without its transcript.
     #[cfg_attr(test, ts(type = "Played & Answer"))]
     played: Answer,
+    /// In the record of a tour, the picture of each step, by its script.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[cfg_attr(test, ts(type = "Record<string, Board['picture']> | undefined"))]
+    pub pictures: BTreeMap<String, Value>,
 }
 
 impl Still {
@@ -84,6 +93,7 @@ impl Still {
 }
 
 /// Draws the stills that are missing or outdated, or all, and removes those without a script.
+/// Then does the same for the [`cover`].
 pub fn draw(root: &Path, reference: &Reference, redraws_all: bool) -> Result<()> {
     let motifs = read_motifs(root)?;
     let programs = Programs::build(reference)?;
@@ -92,12 +102,13 @@ pub fn draw(root: &Path, reference: &Reference, redraws_all: bool) -> Result<()>
     for motif in &motifs {
         let record = root.join(RECORDS).join(format!("{}.json", motif.name));
         let image = root.join(IMAGES).join(format!("{}.png", motif.name));
-        let mut played = programs.play(motif, motif.at)?;
-        if let Some(stop) = &played.played.stop {
-            bail!("the script of `{}` stops at line {}: {}", motif.name, stop.line, stop.what);
-        }
+        let mut played = programs.play_through(motif, &motif.script_up_to(motif.at))?;
+        let board_after =
+            |script: &str| programs.play_through(motif, script).map(|it| it.played.board);
+        let pictures = motif.pictures(board_after)?;
         let hash = motif.hash(&played.played.board);
-        let is_current = image.exists() && Still::read(&record).is_ok_and(|old| old.hash == hash);
+        let is_same = |old: Still| old.hash == hash && old.pictures == pictures;
+        let is_current = image.exists() && Still::read(&record).is_ok_and(is_same);
         if is_current && !redraws_all {
             continue;
         }
@@ -112,12 +123,14 @@ pub fn draw(root: &Path, reference: &Reference, redraws_all: bool) -> Result<()>
         easel.save_image(&image)?;
         played.played.steps.clear();
         let script = motif.script_up_to(motif.at);
-        let still = Still { hash, at: motif.at, script, wide_height, narrow_height, played };
+        let still =
+            Still { hash, at: motif.at, script, wide_height, narrow_height, played, pictures };
         view::write(&record, &(serde_json::to_string(&still)? + "\n"))?;
         say(&format!("Drew {IMAGES}/{}.png\n", motif.name));
         drawn += 1;
     }
     remove_others(root, &motifs)?;
+    cover::draw(root, redraws_all)?;
     say(&format!("Drew {drawn} of {} stills. All are up to date.\n", motifs.len()));
     Ok(())
 }
@@ -158,12 +171,20 @@ impl Programs {
         Ok(Programs { games, regions })
     }
 
-    /// Plays the opening and this number of moves.
-    fn play(&self, motif: &Motif, moves: usize) -> Result<Answer> {
+    /// Plays a script of the motif's game.
+    fn play(&self, motif: &Motif, script: &str) -> Result<Answer> {
         let needs_project_3 = Kind::of(&motif.script).needs_project_3();
         let program = if needs_project_3 { &self.regions } else { &self.games };
-        let request = Request::new(&motif.script_up_to(moves));
-        reference::ask(program, &json!({ "request": request }))
+        reference::ask(program, &json!({ "request": Request::new(script) }))
+    }
+
+    /// Works like [`Programs::play`], but fails if the script stops before its end.
+    fn play_through(&self, motif: &Motif, script: &str) -> Result<Answer> {
+        let answer = self.play(motif, script)?;
+        if let Some(stop) = &answer.played.stop {
+            bail!("the script of `{}` stops at line {}: {}", motif.name, stop.line, stop.what);
+        }
+        Ok(answer)
     }
 }
 
@@ -175,16 +196,10 @@ struct Easel {
 
 impl Easel {
     fn start() -> Result<Self> {
-        let chromium = browser::chromium().context(
-            "the stills need Chromium, which is not on the PATH\n\
-             Install it, or name its program in TINYKV_CHROMIUM.",
-        )?;
         let folder = tempfile::tempdir()?;
         let path = folder.path().join("easel.html");
         view::write(&path, &page::bundle(EASEL, EASEL_CODE, &()))?;
-        let mut browser = Browser::start(&chromium, WIDE, WINDOW_HEIGHT);
-        let features = [json!({ "name": "prefers-reduced-motion", "value": "reduce" })];
-        browser.call("Emulation.setEmulatedMedia", json!({ "features": features }));
+        let mut browser = start_browser(WIDE, WINDOW_HEIGHT)?;
         browser.open(&format!("file://{}", path.display()));
         Ok(Easel { browser, _folder: folder })
     }
@@ -192,7 +207,8 @@ impl Easel {
     /// Gives the page a motif, with the answer to each of its turns.
     fn place(&mut self, motif: &Motif, programs: &Programs) -> Result<()> {
         let outline = Outline::of(&motif.script);
-        let answers = (0..outline.turns.len()).map(|moves| programs.play(motif, moves));
+        let answers =
+            (0..outline.turns.len()).map(|moves| programs.play(motif, &motif.script_up_to(moves)));
         let answers: Vec<Answer> = answers.collect::<Result<_>>()?;
         let arguments = json!([outline, answers, motif.at, motif.parts]);
         self.browser.eval(&format!("place(...{arguments})"));
@@ -208,15 +224,35 @@ impl Easel {
         self.browser.resize(WIDE, WINDOW_HEIGHT);
         let mut clip = self.browser.eval("pose()");
         clip["scale"] = Value::from(SHARPNESS);
-        let shot = self.browser.call("Page.captureScreenshot", json!({ "clip": clip }));
-        let png = BASE64_STANDARD.decode(shot["data"].as_str().unwrap_or_default())?;
-        fs::create_dir_all(path.parent().unwrap_or(path))?;
-        fs::write(path, png).with_context(|| format!("cannot write {}", path.display()))?;
-
-        // pngquant saves two thirds of the bytes. Without it, the image stays as it is.
-        let mut pngquant = Command::new("pngquant");
-        pngquant.args(["--force", "--strip", "--nofs", "--ext=.png", "128"]).arg(path);
-        pngquant.output().ok();
-        Ok(())
+        save_screenshot(&mut self.browser, &clip, path)
     }
+}
+
+/// Starts Chromium with the light theme, and without animations.
+pub fn start_browser(width: u32, height: u32) -> Result<Browser> {
+    let chromium = browser::chromium().context(
+        "the stills need Chromium, which is not on the PATH\n\
+         Install it, or name its program in TINYKV_CHROMIUM.",
+    )?;
+    let mut browser = Browser::start(&chromium, width, height);
+    let features = [
+        json!({ "name": "prefers-reduced-motion", "value": "reduce" }),
+        json!({ "name": "prefers-color-scheme", "value": "light" }),
+    ];
+    browser.call("Emulation.setEmulatedMedia", json!({ "features": features }));
+    Ok(browser)
+}
+
+/// Writes a part of the window as a PNG file.
+pub fn save_screenshot(browser: &mut Browser, clip: &Value, path: &Path) -> Result<()> {
+    let shot = browser.call("Page.captureScreenshot", json!({ "clip": clip }));
+    let png = BASE64_STANDARD.decode(shot["data"].as_str().unwrap_or_default())?;
+    fs::create_dir_all(path.parent().unwrap_or(path))?;
+    fs::write(path, png).with_context(|| format!("cannot write {}", path.display()))?;
+
+    // pngquant saves two thirds of the bytes. Without it, the image stays as it is.
+    let mut pngquant = Command::new("pngquant");
+    pngquant.args(["--force", "--strip", "--nofs", "--ext=.png", "128"]).arg(path);
+    pngquant.output().ok();
+    Ok(())
 }

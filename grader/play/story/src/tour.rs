@@ -13,7 +13,8 @@
 //!
 //! The stars mark the step's new word. The names of a board's parts are in the story of the file
 //! that draws it. The page does not add up the steps: each [`TourStep`] has its whole script and
-//! all of its parts. `grader/viewer/play/tour.js` draws them.
+//! all of its parts. `grader/viewer/play/tour.js` draws them, from the pictures that
+//! `cargo grade book --stills` has recorded.
 //!
 //! A file in `docs/tours/zh` has only the Chinese `title`, and for each step its Chinese `say`.
 //! Beside that, `en` repeats the English `say`. If no `en` equals a step's English text, the

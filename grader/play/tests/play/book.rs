@@ -347,8 +347,12 @@ fn a_reader_branches_off_an_example_and_shares_a_solved_puzzle() {
     page.0.until("document.querySelector('.goal').textContent.includes('Late yes')");
     page.make("timeout n1");
     page.click(".hints");
-    assert!(page.text(".advice details").contains("An answer can stay in flight"));
-    page.click(".again");
+    page.click(".choices button");
+    assert!(page.text(".hint").contains("An answer can stay in flight"));
+    page.click(".hint .dismiss");
+    assert_eq!(page.0.eval("document.querySelector('.hint').checkVisibility()"), false);
+    page.click(".hints");
+    page.click(".advice .again");
     assert_eq!(page.script(), "");
     page.click(".hints");
     page.click(".advice a");
@@ -484,10 +488,25 @@ fn a_starter_gets_its_stills_and_keeps_the_games_of_its_own_release() {
             }
         });
         assert!(code == Some(1) && text.contains("--reference DIR"), "{text}");
+        assert!(text.contains("The tour `raft` has steps without a picture"), "{text}");
         let book = course.path().join("docs/book");
         let page = fs::read_to_string(book.join("live.html")).unwrap();
         assert!(page.contains(r#""stills":{"election":"#));
         assert_eq!(page.contains(r#""name":"two-votes""#), is_kept, "{release}");
         assert_eq!(book.join("games.js").exists(), is_kept, "{release}");
+        assert!(page.contains(&format!(r#""has_modules":{is_kept}"#)), "{release}");
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn a_book_that_knows_its_address_has_a_preview_image() {
+    let (_, _, course) = build_beside_a_site(|_, book| {
+        book.env("MDBOOK_OUTPUT__HTML__SITE_URL", "https://h.test/kv/");
+    });
+    for name in ["index.html", "live.html"] {
+        let page = fs::read_to_string(course.path().join("docs/book").join(name)).unwrap();
+        let image = r#""og:image" content="https://h.test/kv/img/front.png""#;
+        assert_eq!(page.matches(image).count(), 1, "{name}");
     }
 }

@@ -192,6 +192,15 @@ fn open(page: &mut Page, book: &Path, address: &str) {
     page.wait();
 }
 
+/// Returns the texts of the links in a part of the page that say that they lead to an English one.
+fn marked_as_english(page: &mut Page, part: &str) -> serde_json::Value {
+    page.0.eval(&format!(
+        "[...document.querySelectorAll('{part} a')]
+           .filter((it) => getComputedStyle(it, '::after').content.includes('EN'))
+           .map((it) => it.textContent)"
+    ))
+}
+
 /// Opens the address of a link, and checks the language of the page there.
 #[track_caller]
 fn follow(page: &mut Page, link: &str, language: &str) {
@@ -222,6 +231,7 @@ fn a_chinese_page_has_its_twin_its_anchors_its_stills_its_search_and_its_marks()
     let english = ["../faq.html#questions", "../overview.html#traps", "../overview.html#new"];
     assert_eq!(page.0.eval(marks), json!(english));
     assert_eq!(page.text("h2:has(+ .outdated)"), "陷阱");
+    assert_eq!(marked_as_english(&mut page, "main"), json!(["错误"]));
 
     page.scroll_to_still("election");
     assert_eq!(page.eval_in_still("election", "!!document.querySelector('.board .thing')"), true);
@@ -274,6 +284,7 @@ fn the_real_chinese_front_page_has_all_links_and_its_tours_fit_the_first_screen(
             page.visit(&format!("zh/index.html#tour={}", tour.name));
             let links = "document.querySelectorAll('a:not(.guided a, .twin)').length";
             assert_eq!(page.0.eval(links), written);
+            assert_eq!(marked_as_english(&mut page, "header"), json!(["代码", "教学"]));
             for step in 1..=tour.steps.len() {
                 if step > 1 {
                     page.click(".turns .next");

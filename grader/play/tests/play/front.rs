@@ -8,7 +8,7 @@ use story::tour::{TOURS, Tour, TourFile};
 use crate::book::{SCREENS, link_to};
 use crate::page::Page;
 use crate::puzzles::{self, read, root};
-use crate::skip;
+use crate::{hints, skip};
 
 /// Lists the parts of a tour that are off the screen, or whose content is cut off.
 pub const HIDDEN: &str =
@@ -86,10 +86,14 @@ fn the_front_page_has_all_of_its_links_and_a_preview() {
     for link in links {
         assert!(root().join("docs/book").join(link.as_str().unwrap()).is_file(), "{link}");
     }
-    for tag in ["og:title", "og:description"] {
-        let content = format!("document.querySelector('[property=\"{tag}\"]').content");
-        assert_eq!(page.0.eval(&format!("{content}.length > 20")), true, "{tag}");
+    for address in ["index.html", "live.html#puzzle=two-votes"] {
+        page.visit(address);
+        for tag in ["og:title", "og:description"] {
+            let content = format!("document.querySelector('[property=\"{tag}\"]').content");
+            assert_eq!(page.0.eval(&format!("{content}.length > 20")), true, "{address}: {tag}");
+        }
     }
+    assert_eq!(page.0.eval("document.title"), "Two votes - TinyKV in Rust");
 
     page.visit("overview.html");
     page.follow("[data-tour=regions]", ".guided");
@@ -145,18 +149,101 @@ fn a_tour_does_not_move_by_itself() {
 
 #[test]
 #[ignore = "needs the built book"]
-fn the_first_picture_needs_no_module() {
+fn no_step_of_a_tour_needs_a_module() {
     let (folder, mut page) = (tempfile::tempdir().unwrap(), Page::of_book());
-    let alone = folder.path().join("index.html");
-    fs::write(&alone, read("docs/book/index.html")).unwrap();
-    for tour in tours() {
-        page.0.open("about:blank");
-        page.0.open(&format!("file://{}#tour={}", alone.display(), tour.name));
-        assert_eq!(page.text(".guide"), text_of(&tour, 0));
-        assert!(!page.text(".parts").is_empty());
-        tour.steps.iter().skip(1).for_each(|_| page.click(".turns .next"));
-        assert!(page.text(".guide").contains("needs WebAssembly"));
+    for name in ["index.html", "live.html"] {
+        let alone = folder.path().join(name);
+        fs::write(&alone, read(&format!("docs/book/{name}"))).unwrap();
+        for tour in tours() {
+            page.0.open("about:blank");
+            page.0.open(&format!("file://{}#tour={}", alone.display(), tour.name));
+            for step in 0..tour.steps.len() {
+                assert_eq!(page.text(".guide"), text_of(&tour, step));
+                assert!(!page.text(".parts").is_empty());
+                page.0.press("ArrowRight");
+            }
+            assert_eq!(page.modules(), json!([]));
+        }
     }
+}
+
+#[test]
+#[ignore = "needs the built book"]
+fn a_step_keeps_its_address_through_a_reload_and_a_change_of_language() {
+    let (mut page, [_, regions, _]) = (Page::of_book(), tours());
+    page.visit("index.html#tour=regions");
+    page.click(".dots > :nth-child(6)");
+    page.0.press("ArrowLeft");
+    assert_eq!(page.0.eval("location.hash"), "#tour=regions&step=5");
+    page.visit("index.html#tour=regions&step=5");
+    assert_eq!(page.text(".guide"), text_of(&regions, 4));
+
+    page.follow(".twin", ".guided");
+    assert_eq!(page.0.eval("document.querySelectorAll('.dots .seen').length"), 5);
+    page.click(".turns .next");
+    page.follow(".twin", ".guided");
+    assert_eq!(page.text(".guide"), text_of(&regions, 5));
+
+    let last = regions.steps.len() - 1;
+    for (written, step) in [("0", 0), ("-3", 0), ("x", 0), ("2.5", 1), ("999", last)] {
+        page.visit(&format!("index.html#tour=regions&step={written}"));
+        assert_eq!(page.text(".guide"), text_of(&regions, step), "{written}");
+    }
+}
+
+#[test]
+#[ignore = "needs the built book"]
+fn each_tour_and_its_puzzle_lead_to_the_next_tour() {
+    let mut page = Page::of_book();
+    for pair in tours().windows(2) {
+        let shows_next = format!(
+            "document.querySelector('.guide')?.textContent === {}",
+            json!(text_of(&pair[1], 0))
+        );
+        page.finish_tour(&pair[0]);
+        page.click(".exits .sequel");
+        page.0.until(&shows_next);
+
+        hints::win(&mut page, &pair[0].puzzle, 1);
+        page.click(".goal .sequel");
+        page.0.until(&shows_next);
+    }
+}
+
+#[test]
+#[ignore = "needs the built book"]
+fn the_parts_of_the_header_stay_apart_at_any_width() {
+    let mut page = Page::of_book();
+    let gap = "document.querySelector('header nav').offsetLeft
+        - document.querySelector('.brand').getBoundingClientRect().right";
+    for address in ["index.html", "zh/index.html"] {
+        page.visit(address);
+        for width in [390, 561, 640, 721, 1280] {
+            page.0.resize(width, 720);
+            assert!(page.0.eval(gap).as_f64() >= Some(6.), "{address} at {width}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs the built book"]
+fn paper_is_light_in_each_theme_and_has_the_answers() {
+    let mut page = Page::of_book();
+    page.set_media("prefers-color-scheme", "dark");
+    page.visit("chapter-2ab.html");
+    let folded_answers = "[...document.querySelectorAll('main details:not([open]) > summary')]
+        .filter((it) => it.textContent.includes('Answer')).length";
+    let before = page.0.eval(folded_answers);
+    assert_ne!(before, 0);
+    page.0
+        .eval(&format!("addEventListener('beforeprint', () => {{ onPaper = {folded_answers} }})"));
+    page.0.call("Page.printToPDF", json!({ "pageRanges": "1" }));
+    assert_eq!(page.0.eval("onPaper"), 0);
+    assert_eq!(page.0.eval(folded_answers), before);
+
+    let dark = [json!({ "name": "prefers-color-scheme", "value": "dark" })];
+    page.0.call("Emulation.setEmulatedMedia", json!({ "media": "print", "features": dark }));
+    assert_eq!(page.0.eval("getComputedStyle(document.body).color"), "rgb(28, 35, 48)");
 }
 
 #[test]
@@ -170,7 +257,7 @@ fn a_tour_ends_in_its_puzzle_and_in_the_free_game() {
         assert!(page.text(".goal").to_lowercase().contains(&title), "{title}");
 
         page.finish_tour(&tour);
-        page.follow(".exits a + a", ".player .thing");
+        page.follow(".exits .free", ".player .thing");
         assert_eq!(page.script(), tour.steps.last().unwrap().script);
     }
 }

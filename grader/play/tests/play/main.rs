@@ -14,6 +14,7 @@ mod chinese;
 mod exam;
 mod front;
 mod hints;
+mod loading;
 mod page;
 mod puzzles;
 mod scripts;

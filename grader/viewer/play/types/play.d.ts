@@ -42,7 +42,11 @@ stills: { [key in string]: Still }, tours: Array<Tour>,
 /**
  * Empty in a starter that has never had the games.
  */
-puzzles: Array<Puzzle>, };
+puzzles: Array<Puzzle>,
+/**
+ * False if the book was built without its WebAssembly modules.
+ */
+has_modules: boolean, };
 
 export type Cause = "wrong" | "unexpected" | "unwritten" | "broke" | "crashed";
 
@@ -225,7 +229,11 @@ narrow_height: number,
 /**
  * The game's answer to `script`, without its transcript.
  */
-played: Played & Answer, };
+played: Played & Answer,
+/**
+ * In the record of a tour, the picture of each step, by its script.
+ */
+pictures?: Record<string, Board['picture']> | undefined, };
 
 export type Stop = { cause: Cause, line: number, what: string, facts: Array<string>, };
 

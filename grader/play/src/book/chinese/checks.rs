@@ -11,6 +11,7 @@ use super::sections::{self, Section, without_space};
 use super::twins::{self, Twins, find};
 use super::{SOURCES, words};
 use crate::book::player::read_tours;
+use crate::book::{Edition, cover};
 
 /// The lines around sentences that the English page does not have.
 const OWN_TEXT: (&str, &str) = ("<!-- only in Chinese -->", "<!-- end -->");
@@ -96,6 +97,10 @@ impl Checker<'_> {
     fn translate_link(&self, link: &str) -> String {
         let file = link.split('#').next().unwrap_or_default();
         let has_twin = |name| self.chinese_page(name).is_some();
+        if link.ends_with(cover::file_name(Edition::English)) {
+            return link
+                .replace(cover::file_name(Edition::English), cover::file_name(Edition::Chinese));
+        }
         if !self.is_in_book() && file.strip_prefix("docs/src/").is_some_and(has_twin) {
             return link.replacen("docs/src", SOURCES, 1);
         }

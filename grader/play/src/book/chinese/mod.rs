@@ -33,16 +33,24 @@ use anyhow::{Context, Result, ensure};
 use grader::grading::view;
 
 use super::player::BookData;
-use super::{Edition, front, mdbook};
+use super::{Edition, front, mdbook, preview};
 
 /// The folder of the Chinese pages.
 const SOURCES: &str = "docs/src/zh";
+
+/// The description of each page, in place of the English one in `docs/book.toml`.
+const DESCRIPTION: &str = "构建一个支持事务的分布式键值存储，TiKV 的官方客户端可以直接使用它";
 
 const SEARCH: &str = include_str!("../../../../viewer/play/search.js");
 
 /// Returns true if the course has Chinese pages.
 pub fn exists(root: &Path) -> bool {
     root.join(SOURCES).join("SUMMARY.md").exists()
+}
+
+/// Returns true if the whole book will have a page at this path from the Chinese folder.
+pub fn may_link(root: &Path, path: &str) -> bool {
+    path.starts_with("../") || root.join(SOURCES).join(path).with_extension("md").exists()
 }
 
 /// Runs mdBook on a copy of the Chinese pages, which has the marks.
@@ -60,6 +68,7 @@ pub fn build_pages(root: &Path, folder: &Path) -> Result<()> {
     let mut command = mdbook(root, folder);
     command.env("MDBOOK_BOOK__SRC", copy.path());
     command.env("MDBOOK_BOOK__LANGUAGE", "zh-CN");
+    command.env("MDBOOK_BOOK__DESCRIPTION", DESCRIPTION);
     // The old addresses and the page for a wrong address belong to the English book.
     command.env("MDBOOK_OUTPUT__HTML__REDIRECT", "{}");
     command.env("MDBOOK_OUTPUT__HTML__INPUT_404", "");
@@ -78,15 +87,21 @@ pub fn dress(page: &str) -> String {
 
 /// Writes the Chinese front page. All other pages must be in the book already.
 pub fn write_front(root: &Path, folder: &Path, data: &BookData) -> Result<()> {
+    let page = front_page(root, data, |name| folder.join(name).exists())?;
+    view::write(&folder.join("index.html"), &preview::add(&page, Edition::Chinese))
+}
+
+/// Returns the Chinese front page. `exists` says whether a path from its folder leads to a page.
+pub fn front_page(root: &Path, data: &BookData, exists: impl Fn(&str) -> bool) -> Result<String> {
     let page = words::front_page(root)?.translated;
     let page = page.replacen(r#"<html lang="en""#, r#"<html data-root="../" lang="zh-CN""#, 1);
     let page = page.replace(r#"src="img/"#, r#"src="../img/"#);
-    let page = with_english_links(&page, |name| folder.join(name).exists());
+    let page = with_english_links(&page, &exists);
     let page = front::link_twin(&page, &Edition::Chinese.link_to_twin("index.html"));
 
     let translate = |tour| words::tour(root, tour).map(|tour| tour.translated);
     let tours: Vec<_> = data.tours.iter().map(translate).collect::<Result<_>>()?;
-    front::write_page(folder, &page, &tours, data)
+    Ok(front::fill(&page, &tours, data, exists))
 }
 
 /// Sends each link to the English book, unless its page has a twin.
