@@ -308,8 +308,18 @@ impl Names {
             return None;
         }
         let known = if file.is_empty() { anchors(text) } else { anchors(&read(&path)) };
-        (!known.contains(anchor)).then(|| {
-            (format!("{path} has no heading `#{anchor}`"), "correct the anchor or the heading")
+        if !known.contains(anchor) {
+            let what = format!("{path} has no heading `#{anchor}`");
+            return Some((what, "correct the anchor or the heading"));
+        }
+        // An editor's preview finds only the headings of another page.
+        let is_heading =
+            file.is_empty() || anchors(&read(&path).replace("<a id=", "")).contains(anchor);
+        (!is_heading).then(|| {
+            (
+                format!("`#{anchor}` of {path} is only an `<a id>`"),
+                "name the heading of its section",
+            )
         })
     }
 }
@@ -410,6 +420,7 @@ fn a_page_with_mistakes_is_refused() {
     let wrong = [
         ("See [there](nowhere.md).", "no docs/src/nowhere.md"),
         ("See [there](chapter-1.md#no-such-heading).", "no heading `#no-such-heading`"),
+        ("See [there](chapter-2ab.md#reads).", "is only an `<a id>`"),
         ("See [above](#no-such-heading).", "no heading `#no-such-heading`"),
         ("See [the code](../../project1-standalone/src/lib.rs).", "leaves the book"),
         (
