@@ -18,7 +18,6 @@ mod preview;
 mod stills;
 
 use std::fs;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -130,14 +129,14 @@ pub fn build(options: &Options) -> Result<bool> {
         ));
     }
 
-    let mdbook = mdbook(&root, &book).output();
+    let mdbook = has_mdbook().then(|| mdbook(&root, &book).output());
     games.write(&book)?;
     view::write(&live, &preview::add(&player::page(&data), Edition::English))?;
     match mdbook {
-        Err(e) if e.kind() == ErrorKind::NotFound => missing.push(
-            "The chapters were not built: mdBook is missing. Install it:\n  cargo install mdbook --version 0.5.2 --locked".into(),
+        None => missing.push(
+            "The chapters were not built: mdBook is missing, or older than 0.5. Install it:\n  cargo install mdbook --version 0.5.2 --locked".into(),
         ),
-        done => {
+        Some(done) => {
             let done = done.context("mdbook cannot be started")?;
             ensure!(done.status.success(), "mdbook failed:\n{}", String::from_utf8_lossy(&done.stderr));
             let repository = repository.as_deref();
@@ -162,6 +161,18 @@ pub fn build(options: &Options) -> Result<bool> {
         None => say("You can also read the chapters as they are: see docs/src/SUMMARY.md.\n"),
     }
     Ok(missing.is_empty())
+}
+
+/// Returns false if mdBook is missing or too old.
+fn has_mdbook() -> bool {
+    let version = Command::new("mdbook").arg("--version").output();
+    version.is_ok_and(|version| !is_too_old(&String::from_utf8_lossy(&version.stdout)))
+}
+
+/// Returns true for a version of mdBook whose pages lack the ids that the book's scripts use.
+fn is_too_old(version: &str) -> bool {
+    let minor = version.strip_prefix("mdbook v0.").and_then(|rest| rest.split('.').next());
+    minor.and_then(|minor| minor.parse::<u32>().ok()).is_some_and(|minor| minor < 5)
 }
 
 /// Returns the command that empties a folder and writes the book's pages into it.
@@ -217,4 +228,10 @@ fn mark_stills(mut page: String, edition: Edition, data: &BookData) -> String {
         }
     }
     page
+}
+
+#[test]
+fn only_an_mdbook_before_0_5_is_too_old() {
+    let versions = ["mdbook v0.4.52\n", "mdbook v0.5.2\n", "mdbook v0.10.0\n", "mdbook v1.0.0\n"];
+    assert_eq!(versions.map(is_too_old), [true, false, false, false]);
 }
