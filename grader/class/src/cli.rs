@@ -22,6 +22,7 @@ use grader::model::{given, tree};
 
 use crate::exam::Exam;
 use crate::gradebook::{self, Gradebook};
+use crate::intake::Intake;
 use crate::record::Score;
 use crate::report::table;
 use crate::run::{self, Done, Plan};
@@ -388,6 +389,7 @@ fn unpack(
     let mut sorted = tracks.sort(book.entries.iter().collect())?;
     sorted.retain(|(_, entries)| !entries.is_empty());
     let intakes = sorted.iter().map(|(reference, _)| tracks::intake(reference, stages));
+    let intakes = intakes.map(|intake| intake.map(Intake::without_points));
     let intakes = intakes.collect::<Result<Vec<_>>>()?;
     let mut code = ExitCode::SUCCESS;
     for (intake, entry) in intakes

@@ -2,12 +2,14 @@
 //!
 //! Only the Rust files in the source folders, and the files there that they include, reach the
 //! compiler. A submission's record of its starter is untrusted, too: it only decides how the
-//! student's files are merged with our starter, which contains no solutions.
+//! student's files are merged with our starter, which contains no solutions. And it can ask for a
+//! review, if a graded stage [came solved](grader::model::checkpoint).
 
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result};
 use grader::model::base::{BASE, Base};
+use grader::model::checkpoint::{Solved, name_stages};
 use grader::model::course::{Course, Stage};
 use grader::model::given::{self, Given, some};
 use grader::model::releases::{self, Moves};
@@ -34,6 +36,8 @@ pub(crate) struct Intake {
     graded: Vec<(String, String, Vec<String>)>,
     /// The files with the holes of the ungraded stages that the graded ones build on.
     earlier: Vec<String>,
+    /// The graded stages that have points.
+    scored: Vec<Stage>,
 }
 
 /// A submission that can be graded.
@@ -44,6 +48,8 @@ pub(crate) struct Accepted {
     pub notes: Vec<String>,
     /// Reasons for a review.
     pub flags: Vec<String>,
+    /// The holes that came solved.
+    pub solved: Solved,
 }
 
 impl Intake {
@@ -74,7 +80,13 @@ impl Intake {
         let layout = Layout::new(folders, sources.collect(), example.unwrap_or_default());
         let (given, moves) = (Given::of(workspace, course), Moves::read(workspace)?);
         let earlier = earlier_files(workspace, course, stages, starter, &base)?;
-        Ok(Intake { layout, given, moves, base, graded, earlier })
+        let scored = stages.iter().copied().filter(|stage| stage.points > 0).cloned().collect();
+        Ok(Intake { layout, given, moves, base, graded, earlier, scored })
+    }
+
+    /// Returns a reader for a command that gives no points, so that solved stages need no review.
+    pub fn without_points(self) -> Self {
+        Intake { scored: Vec::new(), ..self }
     }
 
     /// Returns the files of an entry, and its record of its starter.
@@ -101,7 +113,14 @@ impl Intake {
     /// Reads an entry. The error is the reason for a refusal.
     pub fn read(&self, entry: &Entry) -> Result<Accepted, String> {
         let (Unpacked { sources, others, notes, flags }, record) = self.unpack(entry)?;
-        let mut found = Accepted { sources, notes, flags };
+        let solved = Solved::in_sources(&sources, record.as_ref());
+        let mut found = Accepted { sources, notes, flags, solved };
+        if let stages @ [_, ..] = &found.solved.among(&self.scored)[..] {
+            found.flags.push(format!(
+                "{} came solved, from a checkpoint, so the instructor must decide whether that code earns points",
+                name_stages(stages)
+            ));
+        }
         if record.as_ref().is_some_and(|record| is_on_track(record) != is_on_track(&self.base)) {
             found.flags.push(
                 "this course lacks the track that it was written on, so its Raft was not graded"

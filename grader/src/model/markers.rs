@@ -4,6 +4,8 @@
 //! contains. The two are separate on purpose: the handout's last check compares its result with
 //! these lines, and must not depend on the code that did the cutting.
 
+use std::collections::BTreeSet;
+
 /// A marked block. Line numbers start at 1.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Block {
@@ -30,6 +32,15 @@ pub fn begin(line: &str) -> Option<&str> {
 /// Returns true if the line is a closing marker.
 pub fn end(line: &str) -> bool {
     comment(line).is_some_and(|text| text.starts_with("END SOLUTION"))
+}
+
+/// Returns the holes that a source has solved, between markers.
+pub(crate) fn holes_in(text: &str) -> BTreeSet<&str> {
+    // Most sources have no marker, and one search is much faster than a look at each line.
+    if !text.contains("BEGIN SOLUTION") {
+        return BTreeSet::new();
+    }
+    text.lines().filter_map(begin).collect()
 }
 
 fn comment(line: &str) -> Option<&str> {

@@ -6,6 +6,7 @@
 //! a blank file. [`guides`] has the help for each hole, and [`guesses`] the likely holes of a
 //! failure. [`releases`] has what else an upgrade needs. [`markers`] finds the solutions in a file,
 //! and [`cut`] the code that they stand for. [`steps`] reads which step of a chapter has a hole.
+//! [`checkpoint`] tells which holes came solved.
 //!
 //! [`workspace`] finds files and packages, and [`build_folders`] finds cargo's output. [`base`]
 //! stores a starter's original files, and [`given`] decides which of a student's files count.
@@ -15,6 +16,7 @@
 pub mod base;
 pub mod build_folders;
 pub(crate) mod cargo;
+pub mod checkpoint;
 mod comments;
 pub mod course;
 pub mod cut;

@@ -4,9 +4,6 @@
 //! whole file is replaced. Only the holes that the new file leaves open keep the student's bodies.
 //! The old file goes to [`OLD_CODE`], which `cargo clean` leaves alone.
 
-use std::collections::BTreeSet;
-
-use crate::generate::markers;
 use crate::model::base::{self, CutBody};
 use crate::model::holes;
 use crate::model::tree::Files;
@@ -15,11 +12,6 @@ use crate::student::reset::body;
 
 /// The folder for replaced files. Each command gets a numbered folder in it.
 const OLD_CODE: &str = "old-code";
-
-/// Returns the holes that a source has solved, between markers.
-pub(super) fn holes_in(text: &str) -> BTreeSet<&str> {
-    text.lines().filter_map(markers::begin).collect()
-}
 
 /// Returns `solved` with the student's bodies of its open holes. `mine` may have syntax errors.
 pub(super) fn with_later_work(solved: &str, mine: &str) -> String {

@@ -7,6 +7,7 @@ mod support;
 
 mod bases;
 mod cases;
+mod checkpoints;
 mod exam;
 mod folders;
 mod formats;

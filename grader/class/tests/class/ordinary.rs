@@ -151,7 +151,9 @@ fn an_old_bubblewrap_is_named_with_the_required_version() {
 fn included_files_count_however_the_work_is_packed() {
     let class = Class::new();
     let files = class.with_get("assert_eq!(include_bytes!(\"doc/notes.md\"), b\"\\xff\\r\\n\");");
-    let (lib, notes) = (&files[LIB][..], &b"\xff\r\n"[..]);
+    // With its markers, the code would count as a checkpoint's.
+    let lib = tree::text(&files, LIB).unwrap().replace(" SOLUTION", "");
+    let (lib, notes) = (lib.as_bytes(), &b"\xff\r\n"[..]);
     let archive = zip(&[("src/lib.rs", lib), ("src/doc/notes.md", notes), ("notes.md", b"other")]);
     class.write("in/nested/src.zip", archive);
     let mut starter = class.starter.clone();

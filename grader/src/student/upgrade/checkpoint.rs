@@ -18,7 +18,7 @@ use crate::grading::report::progress::Progress;
 use crate::model::base::{BASE, Base};
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
-use crate::model::{holes, outline};
+use crate::model::{holes, markers, outline};
 use crate::student::list::count;
 use crate::student::solved;
 
@@ -47,7 +47,7 @@ pub(super) fn keep_passing(
     for (package, folder) in workspace.student_folders(&course)? {
         let source = format!("{folder}/src/");
         let texts = new.sources.iter().filter(|(path, _)| path.starts_with(&source));
-        let holes = texts.flat_map(|(_, text)| solved::holes_in(text));
+        let holes = texts.flat_map(|(_, text)| markers::holes_in(text));
         let stages: BTreeSet<String> =
             holes.map(|id| id.split('.').next().unwrap_or(id).to_owned()).collect();
         // On the track, no stage tests the course's Raft.
@@ -90,7 +90,7 @@ pub(super) fn choose(new: &Base, mine: &Files) -> Result<Taken> {
     for folder in new.folders() {
         let source = format!("{folder}/src/");
         let theirs = || new.sources.iter().filter(|(path, _)| path.starts_with(&source));
-        let with_solutions = || theirs().filter(|(_, text)| !solved::holes_in(text).is_empty());
+        let with_solutions = || theirs().filter(|(_, text)| !markers::holes_in(text).is_empty());
         if with_solutions().next().is_none() {
             continue;
         }

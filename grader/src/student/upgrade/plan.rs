@@ -11,9 +11,8 @@ use crate::generate::cut::{self, Cut};
 use crate::model::base::{BASE, Base};
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
-use crate::model::{given, track};
+use crate::model::{given, markers, track};
 use crate::student::list::count;
-use crate::student::solved;
 
 /// The effects of an upgrade.
 #[derive(Debug, Default)]
@@ -131,7 +130,7 @@ pub(crate) fn plan_with(
         }
     }
     notes += &checkpoint::take(workspace, &old, &mine, &taken, &mut plan);
-    let is_solved = |path| new.sources.get(path).is_some_and(|t| !solved::holes_in(t).is_empty());
+    let is_solved = |path| new.sources.get(path).is_some_and(|t| !markers::holes_in(t).is_empty());
     if plan.conflicts.iter().any(|conflict| is_solved(&conflict.file)) {
         notes += "This starter is a checkpoint, and solves holes that you have written. To take its solutions, add --checkpoint; a copy of your code is kept. To keep your solutions, use a starter without a checkpoint.\n";
     }
@@ -165,7 +164,7 @@ fn ancestor(path: &str, old: &Base, new: &Base, is_present: bool) -> Option<Stri
         return newer.filter(|_| is_present && path.starts_with(track::FOLDER)).cloned();
     };
     // With the solutions of an earlier checkpoint in this version, a merge would cut them out.
-    let still_solved = solved::holes_in(newer.unwrap_or(original));
+    let still_solved = markers::holes_in(newer.unwrap_or(original));
     let cut = cut::cut_some(original, Cut::Starter, &|id| !still_solved.contains(id));
     Some(cut.unwrap_or_else(|_| original.clone()))
 }
