@@ -87,15 +87,18 @@ fn handout(args: Handout, app: &App) -> Result<ExitCode> {
         format!("The starter is in {}: {files} files, none with a solution", dir.display())
     };
     say(&format!("{what}.\n"));
+    if let Some(last) = solved.last() {
+        let typed = last.to_lowercase();
+        say(&format!(
+            "A solved stage has no points, and is tested only if you name it: cargo grade {typed}\n"
+        ));
+    }
     if app.starts_course() {
-        if let Some(last) = solved.last() {
-            let typed = last.to_lowercase();
-            say(&format!("A solved stage is tested only if you name it: cargo grade {typed}\n"));
-        }
         let (clone, starter) = (Workspace::find(&app.here)?, Workspace::find(&dir)?);
         say(&app.during("copying the builds", || start::prepare(&clone, &starter))?);
     }
-    say("Next: cd into that folder and run cargo grade.\n");
+    let other_use = if app.starts_course() { "" } else { ", or upgrade a workspace with it" };
+    say(&format!("Next: cd into that folder and run cargo grade{other_use}.\n"));
     let missing = scope.missing(&course)?;
     if !missing.is_empty() {
         say(&format!(

@@ -14,8 +14,8 @@
 //!
 //! A [`Scope`] makes smaller starters: with fewer stages, or as a *checkpoint*, whose earlier
 //! stages are already solved. A checkpoint keeps the markers in its solved sources, so that
-//! `grade solution` can find the solutions. The stages before the graded ones stay in the course
-//! without points, and run only on request.
+//! each command can tell [what came solved](grader::model::checkpoint). The stages before the graded
+//! ones stay in the course without points, and run only on request.
 //!
 //! The last check does not rely on the cutting. It takes the lines between the markers as plain
 //! text, and searches the whole result for each of them. A line that also appears outside of
@@ -88,7 +88,8 @@ impl Scope {
         Ok(stages)
     }
 
-    /// The stages that are already solved: those before the checkpoint.
+    /// The stages that are already solved: those before the checkpoint, except for the warm-up.
+    /// No stage builds on that.
     ///
     /// # Errors
     /// A name matches no stage.
@@ -97,21 +98,23 @@ impl Scope {
         let first = course.select(std::slice::from_ref(checkpoint))?;
         let first = first.first().map(|s| s.id.as_str());
         let at = course.stages.iter().position(|s| Some(s.id.as_str()) == first);
-        Ok(&course.stages[..at.unwrap_or(0)])
+        let before = &course.stages[..at.unwrap_or(0)];
+        Ok(&before[before.iter().take_while(|stage| is_warm_up(stage)).count()..])
     }
 
-    /// Grades only the stages from the checkpoint on, so that the solved ones run on request.
+    /// Grades only the warm-up and the stages from the checkpoint on. So the extra credit of a solved
+    /// project runs on request, as that project does.
     ///
     /// # Errors
     /// The checkpoint matches no stage.
     pub(crate) fn without_solved_stages(self, course: &Course) -> Result<Self> {
         let solved = self.solved(course)?;
-        let Some(first) = course.stages.get(solved.len()).filter(|_| !solved.is_empty()) else {
+        let open = || course.stages.iter().filter(|s| solved.iter().all(|given| given.id != s.id));
+        let Some(first) = open().find(|s| !is_warm_up(s)).filter(|_| !solved.is_empty()) else {
             return Ok(self);
         };
         // Extra credit stands at the end of the course, so its id tells its place.
-        let is_graded = |s: &&Stage| s.id >= first.id && !s.is_on_request();
-        let stages = course.stages[solved.len()..].iter().filter(is_graded);
+        let stages = open().filter(|s| (is_warm_up(s) || s.id >= first.id) && !s.is_on_request());
         Ok(Scope { stages: stages.map(|stage| stage.id.clone()).collect(), ..self })
     }
 
@@ -134,6 +137,10 @@ impl Scope {
         let is_earlier = |s: &&Stage| Some(&s.id) < last && graded.iter().all(|g| g.id != s.id);
         Ok(course.select(&[])?.into_iter().filter(is_earlier).collect())
     }
+}
+
+fn is_warm_up(stage: &Stage) -> bool {
+    stage.extra && stage.points == 0
 }
 
 /// Makes a starter and writes it to `folder`.
@@ -209,7 +216,7 @@ fn make(workspace: &Workspace, course: &Course, scope: &Scope, guided: bool) -> 
     for book in BOOKS {
         trim_summary(&mut files, book)?;
     }
-    readme::add(&mut files, &course, is_on_track);
+    readme::add(&mut files, &course, solved, is_on_track);
     files.insert("AGENTS.md".into(), agents_file(scope.assistant).into());
     settle_lock(workspace, &mut files)?;
     let sources = folders.values().cloned().collect();

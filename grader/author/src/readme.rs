@@ -9,6 +9,10 @@ struct Texts {
     template: &'static str,
     /// The paragraph about the track.
     track: &'static str,
+    /// The paragraph about a checkpoint.
+    checkpoint: &'static str,
+    /// The text between the ids of two stages.
+    comma: &'static str,
     /// Returns the line of a stage.
     stage: fn(&Stage) -> String,
 }
@@ -20,6 +24,12 @@ const ENGLISH: Texts = Texts {
 You are on the track \"Raft from a blank file\": you design Raft yourself, in
 `project2-raftkv/own-raft`. Leave the holes in `project2-raftkv/raft` alone. `docs/src/own-raft.md`
 replaces chapters 2AA to 2AC, and the first half of 2C.",
+    checkpoint: "
+
+**This workspace began at a checkpoint. These stages came solved: {solved}.**
+Their code is the course's, and earns no points. They are tested only if you name them. To write one
+yourself, run `cargo grade reset STAGE`, which prints the way.",
+    comma: ", ",
     stage: english_stage,
 };
 
@@ -30,24 +40,37 @@ const CHINESE: Texts = Texts {
 你选择的是“从空白文件写 Raft”路线：在 `project2-raftkv/own-raft` 中自己设计 Raft。\
 不要改动 `project2-raftkv/raft` 中的填空。\
 `docs/src/own-raft.md` 取代 2AA 至 2AC 各章，以及 2C 章的前半部分。",
+    checkpoint: "
+
+**这个工作区从检查点（checkpoint）开始，以下阶段已经解答好：{solved}**。\
+这些阶段的代码出自课程，不计分，只有指名时才会测试。\
+想自己写其中某个阶段，请运行 `cargo grade reset STAGE`，它会给出具体做法。",
+    comma: "、",
     stage: chinese_stage,
 };
 
 /// Adds both READMEs to a starter. They replace those of the clone.
-pub(crate) fn add(files: &mut Files, course: &Course, is_on_track: bool) {
+pub(crate) fn add(files: &mut Files, course: &Course, solved: &[Stage], is_on_track: bool) {
     let read = |path: &str| tree::text(files, path).ok().map(str::to_owned);
-    let chinese = language::with_chinese_links(&CHINESE.fill(course, is_on_track), read);
-    files.insert("README.md".into(), ENGLISH.fill(course, is_on_track).into());
+    let chinese = language::with_chinese_links(&CHINESE.fill(course, solved, is_on_track), read);
+    files.insert("README.md".into(), ENGLISH.fill(course, solved, is_on_track).into());
     files.insert(README_COPY.into(), chinese.clone().into());
     files.insert(CHINESE_README.into(), chinese.into());
 }
 
 impl Texts {
-    fn fill(&self, course: &Course, is_on_track: bool) -> String {
-        let stages: Vec<String> = course.stages.iter().map(self.stage).collect();
+    fn fill(&self, course: &Course, solved: &[Stage], is_on_track: bool) -> String {
+        let solved: Vec<&str> = solved.iter().map(|stage| stage.id.as_str()).collect();
+        let open = || course.stages.iter().filter(|stage| !solved.contains(&stage.id.as_str()));
+        let stages: Vec<String> = open().map(self.stage).collect();
+        let example = open().find(|stage| stage.points > 0).or_else(|| open().next());
+        let example = example.map(|stage| stage.id.to_lowercase()).unwrap_or_default();
         self.template
             .replace("{version}", &course.version)
             .replace("{track}", if is_on_track { self.track } else { "" })
+            .replace("{checkpoint}", if solved.is_empty() { "" } else { self.checkpoint })
+            .replace("{solved}", &solved.join(self.comma))
+            .replace("{open}", &example)
             .replace("{stages}", &stages.join("\n"))
     }
 }

@@ -20,6 +20,7 @@ use crate::grading::report::{Standing, explain, json, table};
 use crate::grading::{
     cargo_build, debugger, demo, failures, lint, one_run, process, replay, watch,
 };
+use crate::model::checkpoint::{Solved, name_stages};
 use crate::model::course::Course;
 use crate::model::holes::Holes;
 use crate::model::workspace::Workspace;
@@ -156,7 +157,9 @@ fn tell(app: &App, workspace: &Workspace, course: &Course, focused: &Focused) ->
     let (paint, report) = (app.paint(), &graded.report);
     let holes = Holes::find(workspace, course)?;
     let mut text = focused.table(course, &holes, paint);
-    let warm_up = report.stages.iter().find(|s| s.is_unscored());
+    let solved = Solved::of(&app.workspace)?;
+    text += &paint.dim(solved.summary(course));
+    let warm_up = report.stages.iter().find(|s| s.is_unscored() && s.id == course.stages[0].id);
     if let Some(stage) = warm_up.filter(|s| s.standing() == Standing::NotStarted)
         && report.first_open().is_some_and(|open| open.id != stage.id)
     {
@@ -309,6 +312,13 @@ pub(super) fn counts(app: &App) -> Result<ExitCode> {
     eprint!("{}", finished.stderr);
     let counted = finished.status.success();
     if counted {
+        let raft = course.stages.iter().filter(|stage| stage.id.starts_with("2A"));
+        if let given @ [_, ..] = &Solved::of(workspace)?.among(raft)[..] {
+            say(&format!(
+                "\nThis counts the course's code too: {} came solved.\n",
+                name_stages(given)
+            ));
+        }
         say("\nThe reference's counts, and what they mean: docs/src/ending.md#compare-your-raft\n");
     }
     Ok(super::success(counted))

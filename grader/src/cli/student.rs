@@ -10,6 +10,7 @@ use clap::{Args, Subcommand};
 
 use super::{App, say, success};
 use crate::grading::results::Results;
+use crate::model::checkpoint::Solved;
 use crate::model::course::Course;
 use crate::model::former_holes;
 use crate::model::holes::Holes;
@@ -32,6 +33,7 @@ impl List {
             given_up: &solution::given_up(&app.workspace),
         };
         say(&list::render(&course, &course.select(&self.stages)?, &known, app.paint()));
+        say(&Solved::of(&app.workspace)?.summary(&course));
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -302,6 +304,10 @@ impl Upgrade {
             "The upgrade is complete. Copies of the old files are in {} until you run cargo clean.\n",
             old.display()
         ));
+        // A newer release may have a course that this grader cannot read.
+        if let Ok(course) = app.workspace.course() {
+            say(&Solved::of(&app.workspace)?.summary(&course));
+        }
         Ok(success(plan.conflicts.is_empty()))
     }
 }

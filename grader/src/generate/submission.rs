@@ -13,11 +13,12 @@
 use std::fs;
 use std::path::Path;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 
 use crate::generate::cut::Cut;
 use crate::generate::packages::cut_package;
 use crate::model::base::Base;
+use crate::model::checkpoint::{Solved, name_stages};
 use crate::model::course::Course;
 use crate::model::given::{self, Given};
 use crate::model::included;
@@ -37,6 +38,11 @@ pub fn prepare(
     submission: &Path,
     name: &str,
 ) -> Result<(Workspace, Vec<String>)> {
+    ensure!(
+        submission.is_dir(),
+        "there is no folder {}\nName the folder that contains the project folders, such as `project1-standalone`.",
+        submission.display()
+    );
     let mut files = tree::read_course(&workspace.root)?;
     tree::leave_out_authors_parts(&mut files)?;
     let given = Given::of(workspace, course);
@@ -90,6 +96,11 @@ pub fn prepare(
             "{} is not a submission: it has no source of any project crate\nName the folder that contains the project folders, such as `project1-standalone`.",
             submission.display()
         );
+    }
+    if let stages @ [_, ..] =
+        &Solved::in_folder(submission, folders.values())?.among(&course.stages)[..]
+    {
+        notes.push(format!("{} came solved, so that code is the course's", name_stages(stages)));
     }
     // The simulator and the suites are this workspace's, so their builds are, too.
     let changed = Vec::from_iter(folders.values().map(String::as_str));

@@ -52,7 +52,7 @@ impl<'a> Builds<'a> {
             return Ok(Rc::clone(built));
         }
         let is_written = |stage: &Stage| self.holes.first_unwritten(stage).is_none();
-        let mut required = left.iter().copied().filter(|stage| stage.is_required());
+        let required = left.iter().copied().filter(|stage| stage.is_required());
         // The run passes over a warm-up, and over extra credit that is not begun. But the student
         // should learn that a warm-up is done before the first long build.
         let next = match required.clone().next() {
@@ -64,15 +64,7 @@ impl<'a> Builds<'a> {
         let mut stages = left.to_vec();
         stages.retain(|stage| is_finished || self.options.no_fail_fast || is_near(stage));
 
-        // The solved stages of a checkpoint will pass, so the task after them is certain already.
-        let task = if self.holes.is_given(next) {
-            required.find(|stage| !self.holes.is_given(stage))
-        } else {
-            Some(next)
-        };
-        if let Some(task) = task {
-            self.announce(task, task.id != next.id)?;
-        }
+        self.announce(next)?;
         let (wanted, colours) = (wanted(&stages, self.options.judge), self.options.colours);
         let built = Rc::new(cargo_build::build(self.workspace, &wanted, colours, self.progress)?);
         // Each call repeats the warnings of the earlier projects.
@@ -90,7 +82,7 @@ impl<'a> Builds<'a> {
     }
 
     /// Before the first build of a stage's package, gives the student something to read.
-    fn announce(&mut self, stage: &'a Stage, follows_solved_stages: bool) -> Result<()> {
+    fn announce(&mut self, stage: &'a Stage) -> Result<()> {
         let Some(hole) = self.holes.first_unwritten(stage) else { return Ok(()) };
         if self.progress.is_silent()
             || self.announced == Some(&stage.id)
@@ -99,14 +91,8 @@ impl<'a> Builds<'a> {
             return Ok(());
         }
         self.announced = Some(&stage.id);
-        let meanwhile = if follows_solved_stages {
-            let typed = stage.id.to_lowercase();
-            format!("The solved stages are tested first; cargo grade {typed} skips them.")
-        } else {
-            "Its tests are being built, which is slow only once.".to_owned()
-        };
         self.progress.interject(&format!(
-            "Stage {}: {}\n  first   {}\n  read    {}\nYou can begin to read now. {meanwhile}\n\n",
+            "Stage {}: {}\n  first   {}\n  read    {}\nYou can begin to read now. Its tests are being built, which is slow only once.\n\n",
             stage.id,
             stage.title,
             self.holes.describe(hole),

@@ -25,6 +25,7 @@ use crate::grading::report::explain::wrap;
 use crate::grading::report::paint::Paint;
 use crate::grading::report::{Report, StageReport, Standing};
 use crate::model::base::BASE;
+use crate::model::checkpoint::Solved;
 use crate::model::course::{Course, Stage};
 use crate::model::holes::Holes;
 use crate::model::workspace::Workspace;
@@ -75,6 +76,7 @@ enum Seen {
 pub(crate) struct Finishes<'a> {
     course: &'a Course,
     holes: &'a Holes,
+    solved: Solved,
     texts: Texts,
     /// The file of the record, or `None` if the workspace is not a student's.
     file: Option<PathBuf>,
@@ -97,7 +99,7 @@ impl<'a> Finishes<'a> {
         let file = is_students.then(|| workspace.scratch().join("finishes.json"));
         let saved = file.as_ref().and_then(|file| fs::read(file).ok()).unwrap_or_default();
         let record = serde_json::from_slice(&saved).unwrap_or_default();
-        Ok(Finishes { course, holes, texts, file, record })
+        Ok(Finishes { course, holes, solved: Solved::of(workspace)?, texts, file, record })
     }
 
     /// Records the result of all tests of a stage, and returns its news, if it has any. `later` are
@@ -109,7 +111,7 @@ impl<'a> Finishes<'a> {
         later: &[&Stage],
         paint: Paint,
     ) -> Option<String> {
-        if self.file.is_none() || self.holes.is_given(stage) {
+        if self.file.is_none() || !self.solved.among([stage]).is_empty() {
             return None;
         }
         let before = self.record.get(&stage.id).copied();
@@ -161,7 +163,10 @@ impl<'a> Finishes<'a> {
             text += &format!("  To see it: {}\n", paint.strong(see));
         }
         if let Some(chapter) = self.ending().filter(|_| stage.is_required()) {
-            text += &paint.good("\nThe course is done.\n");
+            text += &paint.good(match self.solved.among(&self.course.stages)[..] {
+                [] => "\nThe course is done.\n",
+                _ => "\nAll stages that did not come solved are done.\n",
+            });
             text += &format!("  The last chapter puts your database to work: docs/src/{chapter}\n");
         }
         text + "\n"

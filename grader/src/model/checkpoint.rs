@@ -11,14 +11,16 @@
 //! This finds honest cases only. `cargo grade similar` finds solutions that were copied.
 
 use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
 
 use anyhow::Result;
 
-use crate::model::base::Base;
-use crate::model::course::Stage;
-use crate::model::markers;
+use crate::model::base::{BASE, Base};
+use crate::model::course::{Course, Hole, Stage};
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
+use crate::model::{given, markers, track};
 
 /// The ids of the holes that came solved.
 #[derive(Debug, Clone, Default)]
@@ -46,13 +48,25 @@ impl Solved {
     pub fn of(workspace: &Workspace) -> Result<Self> {
         // The reference has no record. If it is damaged, the commands that need it say so.
         let Ok(record) = Base::read(workspace) else { return Ok(Solved::default()) };
-        let mut sources = Files::new();
-        for folder in record.folders() {
-            for file in tree::rust_files(&workspace.root, &format!("{folder}/src"))? {
-                sources.extend(workspace.read(&file).ok().map(|text| (file, text.into())));
-            }
-        }
-        Ok(Solved::in_sources(&sources, Some(&record)))
+        Ok(Solved::in_sources(&read(&workspace.root, &record.folders())?, Some(&record)))
+    }
+
+    /// Searches an unpacked submission. `packages` are the folders of the student packages.
+    ///
+    /// # Errors
+    /// One of those folders cannot be listed.
+    pub fn in_folder<'a>(
+        root: &Path,
+        packages: impl IntoIterator<Item = &'a String>,
+    ) -> Result<Self> {
+        let record = fs::read(root.join(BASE)).unwrap_or_default();
+        let record: Option<Base> = serde_json::from_slice(&given::plain(&record)).ok();
+        Ok(Solved::in_sources(&read(root, packages)?, record.as_ref()))
+    }
+
+    /// Returns true if no hole came solved.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     /// Returns true if the hole with this id came solved.
@@ -65,6 +79,41 @@ impl Solved {
         let is_solved = |stage: &&Stage| stage.holes.iter().any(|hole| self.has(&hole.id));
         stages.into_iter().filter(is_solved).map(|stage| stage.id.as_str()).collect()
     }
+
+    /// Takes the points from the stages that came solved, so that they run only on request. A stage
+    /// with some holes of the student's still runs, as a warm-up does.
+    pub(super) fn remove_points(&self, course: &mut Course) {
+        for stage in &mut course.stages {
+            if stage.holes.iter().any(|hole| self.has(&hole.id)) {
+                // Not every rule of the track has a marker, but its Raft is solved as a whole.
+                let is_open = |hole: &Hole| !track::is_rule(hole) && !self.has(&hole.id);
+                stage.extra = stage.holes.iter().any(is_open);
+                stage.points = 0;
+            }
+        }
+    }
+
+    /// Returns the line that names the solved stages of a course. It is empty if there are none.
+    pub(crate) fn summary(&self, course: &Course) -> String {
+        match &self.among(&course.stages)[..] {
+            [] => String::new(),
+            stages => format!(
+                "No points for {}, which came solved.\nTo write such a stage yourself: cargo grade reset STAGE\n",
+                name_stages(stages)
+            ),
+        }
+    }
+}
+
+/// Reads the sources of the packages in these folders.
+fn read<'a>(root: &Path, packages: impl IntoIterator<Item = &'a String>) -> Result<Files> {
+    let mut sources = Files::new();
+    for folder in packages {
+        for file in tree::rust_files(root, &format!("{folder}/src"))? {
+            sources.extend(fs::read(root.join(&file)).ok().map(|text| (file, text)));
+        }
+    }
+    Ok(sources)
 }
 
 /// Returns `stage 1`, or `stages 1, 2AA and 2AB`.

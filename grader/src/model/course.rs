@@ -191,7 +191,8 @@ impl Course {
         if found.is_empty() && !typed.is_empty() {
             found = find(&|id| id.starts_with(&typed));
             let is_usual = |at: &usize| !self.stages[*at].is_on_request();
-            let has_usual = found.iter().any(is_usual);
+            // The open extra credit of a solved project must not hide that project's stages.
+            let has_usual = found.iter().any(|at| is_usual(at) && !self.stages[*at].extra);
             found.retain(|at| is_usual(at) || !has_usual && self.stages[*at].is_earlier());
         }
         if found.is_empty() {

@@ -57,7 +57,7 @@ pub enum State {
     Unwritten,
     /// The call is gone.
     Written,
-    /// This is the reference: the solution is between its markers.
+    /// The course's solution is between its markers: this is the reference, or the hole came solved.
     Reference,
 }
 
@@ -137,16 +137,8 @@ impl Holes {
 
     /// Returns true if a stage has holes, and none of them is written.
     pub(crate) fn is_untouched(&self, stage: &Stage) -> bool {
-        self.are_all(stage, State::Unwritten)
-    }
-
-    /// Returns true if a stage has the course's solutions, as in a checkpoint.
-    pub(crate) fn is_given(&self, stage: &Stage) -> bool {
-        self.are_all(stage, State::Reference)
-    }
-
-    fn are_all(&self, stage: &Stage, state: State) -> bool {
-        !stage.holes.is_empty() && stage.holes.iter().all(|hole| self.state(&hole.id) == state)
+        let is_open = |hole: &Hole| self.state(&hole.id) == State::Unwritten;
+        !stage.holes.is_empty() && stage.holes.iter().all(is_open)
     }
 
     /// Returns the place of a hole, if its call or marker is still there.
@@ -202,7 +194,13 @@ impl Holes {
         otherwise: Option<&str>,
     ) -> Vec<&'a Hole> {
         let find = |id: &str| course.hole(id).ok().map(|(_, hole)| hole);
-        let written = self.guesses.of(test).iter().filter(|id| self.state(id) != State::Unwritten);
+        let is_suspect = |id: &&String| match self.state(id) {
+            State::Unwritten => false,
+            State::Written => true,
+            // In a starter, the hole came solved.
+            State::Reference => !self.starter,
+        };
+        let written = self.guesses.of(test).iter().filter(is_suspect);
         let listed: Vec<&Hole> = written.filter_map(|id| find(id)).take(guesses::MAX).collect();
         if listed.is_empty() { otherwise.and_then(find).into_iter().collect() } else { listed }
     }

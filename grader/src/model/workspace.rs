@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use anyhow::{Context, Result, bail};
 
 use crate::model::build_folders::BuildFolders;
+use crate::model::checkpoint::Solved;
 use crate::model::course::Course;
 use crate::model::{given, manifest, suites, track, tree};
 
@@ -51,7 +52,8 @@ impl Workspace {
         }
     }
 
-    /// Reads `grader/course.toml` and the tests that the suites describe.
+    /// Reads `grader/course.toml` and the tests that the suites describe. In a starter, the stages
+    /// that [came solved](Solved) have no points.
     ///
     /// # Errors
     /// A file cannot be read, or has the wrong format.
@@ -59,6 +61,7 @@ impl Workspace {
         let mut course = Course::parse(&self.read(COURSE)?)?;
         suites::add(self, &mut course)?;
         track::apply(self, &mut course)?;
+        Solved::of(self)?.remove_points(&mut course);
         Ok(course)
     }
 

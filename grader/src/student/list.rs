@@ -92,6 +92,7 @@ fn step_heading(stage: &Stage, step: Option<&Step>, holes: &Holes, paint: Paint)
 fn state(stage: &Stage, hole: &Hole, known: &Known<'_>, paint: Paint) -> String {
     let mut text = match (known.holes.state(&hole.id), known.results.of(stage, hole)) {
         (State::Unwritten, _) => paint.open("not written yet"),
+        (State::Reference, _) if known.holes.is_starter() => paint.dim("came solved"),
         (State::Reference, _) => paint.dim("reference"),
         (State::Written, Progress::Rules { old: false, .. })
             if known.results.is_not_begun(hole) =>

@@ -16,6 +16,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::generate::submission::LARGEST;
 use crate::model::base::{BASE, Base};
+use crate::model::checkpoint::{Solved, name_stages};
 use crate::model::course::Course;
 use crate::model::given::{self, some};
 use crate::model::tree::{self, Files};
@@ -89,6 +90,12 @@ pub fn pack(workspace: &Workspace, course: &Course, out: &Path) -> Result<String
         text += &format!(
             "note: a class is graded without {}. It reads no build scripts, and included files only from `src`, with a name such as notes.md.\n",
             some(&Vec::from_iter(ignored))
+        );
+    }
+    if let stages @ [_, ..] = &Solved::of(workspace)?.among(&course.stages)[..] {
+        text += &format!(
+            "note: {} came solved. If an assignment grades such a stage, your instructor decides on its points.\n",
+            name_stages(stages)
         );
     }
     Ok(text

@@ -5,7 +5,7 @@
 //! `target/grade/given-up.json`, a file that only the student sees.
 //!
 //! A starter contains no solutions. They come from a clone of the course, or from a checkpoint that
-//! the instructor released, named with `--reference`.
+//! the instructor released, named with `--reference`. A checkpoint is its own source.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -18,6 +18,7 @@ use crate::grading::grade::{self, Options};
 use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;
 use crate::grading::verdict::Status;
+use crate::model::checkpoint::Solved;
 use crate::model::course::{Course, Hole, Stage};
 use crate::model::holes::{Holes, Spot, State};
 use crate::model::tree;
@@ -136,13 +137,14 @@ fn blocks(
 /// Finds the course to read solutions from.
 ///
 /// # Errors
-/// The named folder is not a course, or this workspace is a starter and no folder was named.
+/// The named folder is not a course, or no folder was named and this workspace has no solutions.
 pub fn source(workspace: &Workspace, reference: Option<&Path>) -> Result<Workspace> {
+    let is_starter = workspace.root.join(crate::model::base::BASE).is_file();
     match reference {
         Some(folder) => {
             Workspace::find(folder).context("the folder given with --reference cannot be used")
         }
-        None if workspace.root.join(crate::model::base::BASE).is_file() => bail!(
+        None if is_starter && Solved::of(workspace)?.is_empty() => bail!(
             "a starter contains no solutions\nName a clone of the course, or a checkpoint from your instructor, with --reference DIR."
         ),
         None => Ok(workspace.clone()),

@@ -75,7 +75,7 @@ fn the_work_passes_after_a_checkpoint_and_after_the_next_upgrade() {
         let _ = std::fs::remove_dir_all(&dir);
         reference.grade(&[&["handout", dir.to_str().unwrap()], handout].concat()).ends(0);
         course.grade(&[&["upgrade", dir.to_str().unwrap()], upgrade].concat()).ends(0);
-        course.grade(&[]).ends(0).says("10.0/10");
+        course.grade(&[]).ends(0).says("total 1/1 4.0/4").says("No points for stage 1,");
     }
 }
 
@@ -105,7 +105,7 @@ fn a_checkpoint_can_leave_the_code_that_passes() {
     }
     course.write(LIB, &own("stored_under_this_key.and(None)"));
     course.grade(&keep).ends(0).says("old-code").omits("and stays");
-    course.grade(&[]).ends(0).says("10.0/10");
+    course.grade(&[]).ends(0).says("total 1/1 4.0/4").says("No points for stage 1,");
 }
 
 #[test]

@@ -53,7 +53,8 @@ fn a_checkpoint_has_the_earlier_stages_solved_and_nothing_else() {
     // The checkpoint contains the bugs of the solved stages, and no others.
     let zoo: Vec<_> = std::fs::read_dir(checkpoint.root.join("grader/zoo")).unwrap().collect();
     assert_eq!(zoo.len(), 1, "{zoo:?}");
-    checkpoint.grade(&[]).ends(1).says("1      A map     3/3").says("2      Scans     0/1");
+    checkpoint.grade(&[]).ends(1).omits("A map").says("total 0/1 0.0/4");
+    checkpoint.grade(&["1"]).ends(0).says("1 A map 3/3 -");
     checkpoint.grade(&["check", "--quick"]).ends(0);
     // With both options, only the second stage is graded, and the first one is solved.
     let arguments = ["--stages", "2", "--checkpoint", "2"];

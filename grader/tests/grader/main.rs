@@ -14,6 +14,7 @@ mod authoring;
 mod book;
 mod bughunt;
 mod build_folders;
+mod came_solved;
 mod checkpoints;
 mod commands;
 mod course;

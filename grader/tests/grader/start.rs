@@ -53,7 +53,10 @@ fn a_course_that_starts_at_a_checkpoint_tests_the_solved_stages_on_request() {
     mine.grade(&[]).ends(1).omits("A map").says("total 0/1 0.0/4").says("first hole 2.scan");
     mine.grade(&["1"]).ends(0).says("3/3").omits("is done");
     crate::finishing::write_stage_2(&mine);
-    mine.grade(&[]).ends(0).says("Stage 2 is done: 4 points.").says("The course is done.");
+    mine.grade(&[])
+        .ends(0)
+        .says("Stage 2 is done: 4 points.")
+        .says("All stages that did not come solved are done.");
     mine.grade(&["pack"]).ends(0);
 
     // The same command makes the starter for an upgrade.
@@ -70,8 +73,8 @@ fn a_course_that_starts_at_a_checkpoint_tests_the_solved_stages_on_request() {
 fn a_reader_of_raft_or_transactions_gets_no_earlier_stage_to_grade() {
     let trees = crate::track::trees();
     for (name, (reference, _), checkpoint, graded) in [
-        ("raft", &trees.track, "2aa", "2AA 2AB 2AC 2B 2CA 2CB 3A 3B 3C 4A 4B 4C 2X 3X 4D"),
-        ("transactions", &trees.holes, "4a", "4A 4B 4C 4D"),
+        ("raft", &trees.track, "2aa", "0 2AA 2AB 2AC 2B 2CA 2CB 3A 3B 3C 4A 4B 4C 2X 3X 4D"),
+        ("transactions", &trees.holes, "4a", "0 4A 4B 4C 4D"),
     ] {
         let clone = Course { root: reference.root.clone() };
         let mine = Course { root: scratch().join(format!("start-{name}")) };
@@ -82,7 +85,8 @@ fn a_reader_of_raft_or_transactions_gets_no_earlier_stage_to_grade() {
         let list = mine.grade(&["list"]).out;
         let ids = list.lines().filter_map(|line| line.strip_prefix("stage ")?.split(' ').next());
         assert_eq!(ids.collect::<Vec<_>>().join(" "), graded);
-        mine.grade(&["list", "1"]).ends(0).says("hole 1.read reference");
+        mine.grade(&["list", "1"]).ends(0).says("hole 1.read came solved");
+        mine.grade(&["list", "0"]).ends(0).says("hole 0.outbox not written yet");
     }
 }
 

@@ -34,14 +34,14 @@ fn a_package_is_announced_and_built_when_the_run_reaches_it() {
 }
 
 #[test]
-fn a_checkpoint_names_its_first_task_before_it_builds_the_solved_stages() {
+fn a_checkpoint_names_its_first_task_and_leaves_out_the_solved_stages() {
     let reference = Course::toy("first-task-reference");
     let course = Course { root: crate::support::scratch().join("first-task") };
     let _ = fs::remove_dir_all(&course.root);
     reference.grade(&["handout", course.root.to_str().unwrap(), "--checkpoint", "2"]).ends(0);
     split_off_stage_2(&course);
     let first = course.grade(&[]);
-    first.says("1 A map 3/3").omits("is done").complains("cargo grade 2 skips them");
+    first.omits("A map").omits("is done").says("No points for stage 1, which came solved.");
     assert_eq!(first.err.matches("first   hole 2.scan").count(), 1, "{}", first.err);
 }
 

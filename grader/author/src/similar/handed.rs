@@ -78,9 +78,13 @@ impl Handed {
             raft.retain(|path, _| path.starts_with(track::CORE_SOURCES));
             handed.raft = raft.into_values().flatten().collect();
         }
-        let lengths = checkpoints.iter().map(|name| Ok(solved(course, name)?.len()));
-        for length in lengths.collect::<Result<BTreeSet<usize>>>()? {
-            let (before, after) = course.stages.split_at(length);
+        let start = |name: &String| -> Result<usize> {
+            let first = &course.select(std::slice::from_ref(name))?[0].id;
+            Ok(course.stages.iter().take_while(|stage| stage.id != *first).count())
+        };
+        for start in checkpoints.iter().map(start).collect::<Result<BTreeSet<usize>>>()? {
+            let after = &course.stages[start..];
+            let before = solved(course, &after[0].id)?;
             let mut code =
                 solving(&|id| before.iter().any(|s| id.split('.').next() == Some(&s.id)))?;
             // No checkpoint solves only a part of the track's Raft.

@@ -15,6 +15,8 @@
 //! In a project without messages, a second mistake takes the place of the first question. If no
 //! mistake fits, as in a Raft of the student's own design, another condition takes its place.
 //!
+//! No question is about a hole that [came solved](grader::model::checkpoint).
+//!
 //! A seed selects the questions. So two students can get different ones, and an examiner can print
 //! the same sheet again. The caller's [`Build`] decides where the code runs: `viva` uses no sandbox,
 //! and `class` uses its own.
@@ -35,6 +37,7 @@ use grader::grading::report::explain::wrap;
 use grader::grading::report::paint::Paint;
 use grader::grading::report::progress::Progress;
 use grader::grading::run::Runner;
+use grader::model::checkpoint::{Solved, name_stages};
 use grader::model::course::{Course, Hole, Stage};
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
@@ -110,7 +113,8 @@ pub(crate) fn with_checkpoints(
             sources.extend(copy.read(&file).ok().map(|text| (file, text.into())));
         }
     }
-    let mut own = own(workspace, &sources, course, &stages)?;
+    let given = Solved::in_folder(folder, folders.values())?;
+    let mut own = own(workspace, (&sources, &given), course, &stages)?;
     // The copy has the course's solutions for the projects that the submission lacks.
     own.retain(|own| folder.join(&own.file).is_file());
     for checkpoint in checkpoints {
@@ -120,11 +124,20 @@ pub(crate) fn with_checkpoints(
         });
     }
     if own.is_empty() {
-        bail!(
+        let given = given.among(stages);
+        let has_checkpoint = !checkpoints.is_empty() || !given.is_empty();
+        let mut why = format!(
             "no hole of these stages is written in {}{}, so there are no questions",
             folder.display(),
-            if checkpoints.is_empty() { "" } else { " apart from the checkpoint's" }
+            if has_checkpoint { " apart from the checkpoint's" } else { "" }
         );
+        if !given.is_empty() {
+            why += &format!(
+                "\nThere, {} came solved. Name a stage with written holes, or no stage.",
+                name_stages(&given)
+            );
+        }
+        bail!(why);
     }
     let build = |stage: &Stage, sources: &Files| {
         tree::write(&copy.root, sources)?;
@@ -140,25 +153,42 @@ pub(crate) fn with_checkpoints(
 /// # Errors
 /// The workspace is not a reference.
 pub fn sheet(
-    (workspace, course, stages): (&Workspace, &Course, &[&Stage]),
+    course: (&Workspace, &Course, &[&Stage]),
     sources: &Files,
+    programs: (Build<'_>, &Runner),
+    seed: u64,
+    progress: &Progress,
+) -> Result<String> {
+    sheet_without(course, (sources, &Solved::default()), programs, seed, progress)
+}
+
+/// Works like [`sheet`], but asks about no hole that came solved.
+///
+/// # Errors
+/// The workspace is not a reference.
+pub fn sheet_without(
+    (workspace, course, stages): (&Workspace, &Course, &[&Stage]),
+    (sources, given): (&Files, &Solved),
     (build, runner): (Build<'_>, &Runner),
     seed: u64,
     progress: &Progress,
 ) -> Result<String> {
-    let own = own(workspace, sources, course, stages)?;
+    let own = own(workspace, (sources, given), course, stages)?;
     if own.is_empty() {
-        return Ok("\nNo hole of these stages is written, so there are no questions.\n".into());
+        let apart = if given.is_empty() { "" } else { " apart from the checkpoint's" };
+        return Ok(format!(
+            "\nNo hole of these stages is written{apart}, so there are no questions.\n"
+        ));
     }
     let (questions, left_out) =
         Exam { workspace, sources, own, build, runner, progress, seed }.ask();
     Ok(body(&questions, &left_out, Paint::detect(true)))
 }
 
-/// Returns the written functions of a submission that are holes in the reference.
+/// Returns the functions that the student has written and that are holes in the reference.
 fn own<'a>(
     workspace: &Workspace,
-    sources: &Files,
+    (sources, given): (&Files, &Solved),
     course: &'a Course,
     stages: &[&'a Stage],
 ) -> Result<Vec<Own<'a>>> {
@@ -175,7 +205,7 @@ fn own<'a>(
     }
     let mut own = Vec::new();
     for stage in stages {
-        for hole in stage.holes.iter().filter(|h| !unwritten.contains(&h.id)) {
+        for hole in stage.holes.iter().filter(|h| !unwritten.contains(&h.id) && !given.has(&h.id)) {
             let Some(path) = names.get(&hole.id) else { continue };
             let here = functions.iter().filter(|(_, f)| f.path == *path);
             // The student may have moved the function. Prefer the original file.

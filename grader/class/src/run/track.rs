@@ -185,12 +185,7 @@ impl Running<'_> {
         let intake = grading.workshop.intake(&grading.stages)?;
         for (at, entry) in (1..).zip(entries) {
             if let Ok(accepted) = intake.read(entry)
-                && grading.prepare_conversation(
-                    &entry.id,
-                    &accepted.sources,
-                    secret,
-                    &self.plan.out,
-                )?
+                && grading.prepare_conversation(&entry.id, &accepted, secret, &self.plan.out)?
             {
                 (self.say)(&format!(
                     "{at:>4}/{}  {}  has a new sheet of questions\n",

@@ -13,6 +13,7 @@ use grader::model::tree::Files;
 
 use super::Grading;
 use crate::builder::Base;
+use crate::intake::Accepted;
 use crate::record::{self, GradingResult};
 use crate::seeds;
 use crate::text::printable;
@@ -23,15 +24,16 @@ impl Grading<'_> {
     pub(crate) fn prepare_conversation(
         &self,
         id: &str,
-        files: &Files,
+        accepted: &Accepted,
         secret: &[u8],
         out: &Path,
     ) -> Result<bool> {
+        let Accepted { sources: files, solved, .. } = accepted;
         let path = record::score_file(out, id).with_file_name("conversation.txt");
         let draw = seeds::hash([secret, b"conversation", id.as_bytes()]);
         let inputs = [&draw, &self.conditions.rules].into_iter().chain(&self.conditions.stages);
-        let stamp =
-            seeds::hash(inputs.map(String::as_bytes).chain(files.values().map(Vec::as_slice)));
+        let inputs = inputs.map(String::as_str).chain(solved.among(self.stages.iter().copied()));
+        let stamp = seeds::hash(inputs.map(str::as_bytes).chain(files.values().map(Vec::as_slice)));
         let title = format!("Questions for {id}, sheet {stamp:.8}\n");
         if fs::read_to_string(&path).is_ok_and(|old| old.starts_with(&title)) {
             return Ok(false);
@@ -51,7 +53,13 @@ impl Grading<'_> {
         };
         let course = (&self.workshop.workspace, &self.workshop.course, &self.stages[..]);
         let seed = seeds::draw(draw.as_bytes(), 1)[0];
-        let sheet = viva::sheet(course, files, (&build, &self.runner), seed, self.progress);
+        let sheet = viva::sheet_without(
+            course,
+            (files, solved),
+            (&build, &self.runner),
+            seed,
+            self.progress,
+        );
         self.workshop.clean()?;
         // A sheet that the time limit has cut short must not count as made.
         if self.progress.is_cancelled() {

@@ -40,7 +40,10 @@ fn walk(scope: Scope, options: &[&str], missed: &str) {
     assert!(sources.len() > 100, "{sources:?}");
     for path in sources {
         let calls = holes::calls(&std::fs::read_to_string(out.join(&path)).unwrap());
-        assert!(calls.iter().all(|(id, _)| id.starts_with('4') || id.contains('X')), "{path}");
+        assert!(
+            calls.iter().all(|(id, _)| id.starts_with(['0', '4']) || id.contains('X')),
+            "{path}"
+        );
     }
 }
 

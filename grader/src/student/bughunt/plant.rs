@@ -44,7 +44,11 @@ pub fn plant(source: &Workspace, hunt: &Hunt, progress: &Progress) -> Result<(Pa
     let course = source.course()?;
     // The id of a bug is its stage, a hyphen and a number.
     let asked = hunt.stage.iter().filter_map(|name| name.split('-').next());
-    let stages = course.select(&asked.map(str::to_owned).collect::<Vec<_>>())?;
+    let stages = match hunt.stage {
+        Some(_) => course.select(&asked.map(str::to_owned).collect::<Vec<_>>())?,
+        // The bugs of a checkpoint are in its solved stages, which no selection has unless named.
+        None => course.stages.iter().collect(),
+    };
     let mut bugs = bugs(source, &course, &stages, hunt.seed)?;
     if let Some(id) = hunt.stage.as_ref().filter(|name| name.contains('-')) {
         bugs.retain(|bug| bug.id.eq_ignore_ascii_case(id));

@@ -4,8 +4,11 @@
 //! student moved it to another file. Only bodies are restored. Helpers, fields and imports stay,
 //! because other code may use them by now. The student's text is kept in `target/grade/reset`, in a
 //! new file each time, until `cargo clean`. The file may have syntax errors: see [`body`].
+//!
+//! A hole that came solved is emptied too, once the record has its empty body: see [`going_back`].
 
 pub mod body;
+mod going_back;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,7 +17,9 @@ use anyhow::{Context, Result, bail};
 
 use crate::generate::cut;
 use crate::model::base::{Base, CutBody};
-use crate::model::course::{Course, Stage};
+use crate::model::checkpoint::{Solved, name_stages};
+use crate::model::course::{Course, Hole, Stage};
+use crate::model::track;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 use crate::student::list::count;
@@ -25,22 +30,25 @@ use crate::student::list::count;
 /// There is no such hole, a function cannot be found, or a file cannot be written. In all these
 /// cases, no source has changed.
 pub fn reset(workspace: &Workspace, course: &Course, id: &str) -> Result<String> {
-    let (_, hole) = course.hole(id)?;
-    let base = Base::read(workspace)?;
+    let (stage, hole) = course.hole(id)?;
+    let (base, solved) = (Base::read(workspace)?, Solved::of(workspace)?);
+    if solved.has(&hole.id) && track::is_rule(hole) {
+        return stages(workspace, course, &[stage]);
+    }
+    going_back::check_record(workspace, &base, &[hole], &hole.id)?;
     let bodies = base.bodies(&hole.id);
-    if bodies.is_empty() && crate::model::track::is_rule(hole) {
+    if bodies.is_empty() && track::is_rule(hole) {
         bail!(
             "{} is a rule without a function of its own, so there is no body to restore",
             hole.id
         );
     }
     if bodies.is_empty() {
-        bail!(
-            "hole {} was already solved in the starter, so there is no original body to restore",
-            hole.id
-        );
+        bail!("the starter had no empty body for hole {}, so there is none to restore", hole.id);
     }
-    let Restored { changed, kept, places } = restored(workspace, course, &bodies)?;
+    let mut found = restored(workspace, course, &bodies)?;
+    going_back::remove_solutions(workspace, &base, &[hole], &mut found);
+    let Restored { changed, kept, places } = found;
     let errors = || -> String {
         let errors = places.iter().filter_map(|file| syntax_error(workspace, file));
         errors
@@ -58,6 +66,9 @@ pub fn reset(workspace: &Workspace, course: &Course, id: &str) -> Result<String>
     let changed = workspace.keep_line_ends(changed);
     tree::write(&workspace.root, &changed)?;
     let files: Vec<&str> = changed.keys().map(String::as_str).collect();
+    if solved.has(&hole.id) {
+        return going_back::next_steps(workspace, &format!("hole {}", hole.id), &[stage], &backup);
+    }
     Ok(format!(
         "hole {} has its original body again, in {}.\nYour code is kept in {backup} until you run cargo clean. Your own helpers, fields and imports are unchanged.\n{}",
         hole.id,
@@ -68,17 +79,27 @@ pub fn reset(workspace: &Workspace, course: &Course, id: &str) -> Result<String>
 
 /// Restores all holes of these stages at once. Returns the message for the student.
 pub(crate) fn stages(workspace: &Workspace, course: &Course, stages: &[&Stage]) -> Result<String> {
-    let base = Base::read(workspace)?;
-    let holes = stages.iter().flat_map(|stage| &stage.holes);
-    let bodies: Vec<CutBody> = holes.flat_map(|hole| base.bodies(&hole.id)).collect();
-    let Restored { changed, kept, .. } = restored(workspace, course, &bodies)?;
+    let (base, solved) = (Base::read(workspace)?, Solved::of(workspace)?);
+    let stages = &going_back::with_whole_raft(course, &solved, stages)[..];
     let ids: Vec<&str> = stages.iter().map(|stage| stage.id.as_str()).collect();
+    let holes: Vec<&Hole> = stages.iter().flat_map(|stage| &stage.holes).collect();
+    let given = solved.among(stages.iter().copied());
+    if let Some(first) = given.first() {
+        going_back::check_record(workspace, &base, &holes, &first.to_lowercase())?;
+    }
+    let bodies: Vec<CutBody> = holes.iter().flat_map(|hole| base.bodies(&hole.id)).collect();
+    let mut found = restored(workspace, course, &bodies)?;
+    going_back::remove_solutions(workspace, &base, &holes, &mut found);
+    let Restored { changed, kept, .. } = found;
     if changed.is_empty() {
         return Ok(format!("Nothing was reset: you have written no hole of {}.\n", ids.join(", ")));
     }
     let backup = backup(workspace, &ids.join("-"), &kept)?;
     let files = count(changed.len(), "file");
     tree::write(&workspace.root, &workspace.keep_line_ends(changed))?;
+    if !given.is_empty() {
+        return going_back::next_steps(workspace, &name_stages(&ids), stages, &backup);
+    }
     Ok(format!(
         "The holes of {} have their original bodies again, in {files}.\nYour code is kept in {backup} until you run cargo clean. Your own helpers, fields and imports are unchanged.\n",
         ids.join(", ")

@@ -24,6 +24,7 @@ use anyhow::{Context, Result};
 use crate::grading::cargo_build;
 use crate::grading::report::paint::{Paint, say};
 use crate::grading::report::progress::Progress;
+use crate::model::checkpoint::Solved;
 use crate::model::holes::Holes;
 use crate::model::track;
 use crate::model::workspace::Workspace;
@@ -155,10 +156,17 @@ pub(crate) fn run(
         return Ok(false);
     }
 
-    say(&paint.strong(format!("Your code as {} (after stage {})\n\n", system.what, system.after)));
-    let raft = if system.program == "raftkv" { "your own Raft" } else { "the course's Raft" };
+    let (course, solved) = (workspace.course()?, Solved::of(workspace)?);
+    let given = solved.among(&course.stages);
+    let came_solved = |stage: &str| given.iter().any(|id| id.starts_with(stage));
+    let mut needs = SYSTEMS[..=chosen].iter().flat_map(|system| system.needs);
+    let whose = if needs.all(|stage| came_solved(stage)) { "The course's" } else { "Your" };
+    say(&paint
+        .strong(format!("{whose} code as {} (after stage {})\n\n", system.what, system.after)));
+    let is_own = system.program == "raftkv" && !came_solved("2AA");
+    let raft = if is_own { "your own Raft" } else { scenes::COURSE_RAFT };
     let whole_raft = track::is_on(workspace).then_some(raft);
-    let mut scene = Scene { rig: Rig::new(workspace, built)?, paint, whole_raft };
+    let mut scene = Scene { rig: Rig::new(workspace, built)?, paint, whole_raft, solved };
     let addresses = match (system.play)(&mut scene).and_then(|at| scene.rig.check().map(|()| at)) {
         Ok(addresses) => addresses,
         Err(why) => {

@@ -14,9 +14,13 @@ use serde::Deserialize;
 use super::rig::{Rig, TIMEOUT, field, free_addresses};
 use crate::grading::report::paint::Paint;
 use crate::grading::report::paint::say;
+use crate::model::checkpoint::Solved;
 use crate::model::track;
 
 const KEY: &str = "greeting";
+
+/// The name of a whole Raft that the student has not written.
+pub(super) const COURSE_RAFT: &str = "the course's Raft";
 
 /// The length at which the replicas truncate their log. A leader waits for a dead follower until
 /// the log is twice as long.
@@ -35,6 +39,7 @@ pub(super) struct Scene {
     pub(super) paint: Paint,
     /// The name of the Raft that runs, if the student has not written it as holes.
     pub(super) whole_raft: Option<&'static str>,
+    pub(super) solved: Solved,
 }
 
 /// The addresses of a running system.
@@ -52,9 +57,12 @@ impl Scene {
             parts.retain(|id| !track::replaces(id));
             parts.insert(0, raft);
         }
-        if !parts.is_empty() {
-            let holes = parts.join(", ");
-            text += &self.paint.dim(format!("           your code: {holes}\n"));
+        let (given, own): (Vec<&str>, Vec<&str>) =
+            parts.iter().partition(|part| **part == COURSE_RAFT || self.solved.has(part));
+        for (label, holes) in [("your code", own), ("came solved", given)] {
+            if !holes.is_empty() {
+                text += &self.paint.dim(format!("           {label}: {}\n", holes.join(", ")));
+            }
         }
         say(&text);
     }
