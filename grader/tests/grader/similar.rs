@@ -143,7 +143,8 @@ fn a_viva_asks_about_submitted_code_and_runs_it_for_the_answers() {
         .says("checks `stored_under_this_key.is_some()`")
         .says("stage1::get::the_last_put_wins")
         .says("\"Get forgets.\"")
-        .says("What was put is gone.")
+        .says("- stored_under_this_key.cloned() + stored_under_this_key.and(None)")
+        .says("The harm: What was put is gone.")
         .says("One question is missing");
     assert_eq!(own, course.read(&format!("ada/{LIB}")), "a submission is never written to");
     // Without messages, a second mistake takes the place of the question about them.

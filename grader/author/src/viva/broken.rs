@@ -12,7 +12,7 @@ use grader::model::tree::Files;
 use syn::spanned::Spanned;
 use syn::visit::Visit;
 
-use super::{Exam, Own, Question};
+use super::{Asked, Exam, Own, Question};
 
 /// The number of conditions to try. Some changes have no effect that a test can see.
 const TRIES: usize = 6;
@@ -30,13 +30,19 @@ pub(super) fn conditions_of<'e, 'a>(exam: &'e Exam<'a>) -> Places<'e, 'a> {
     Places { unused: exam.own.iter().flat_map(of).collect(), passing: BTreeMap::new() }
 }
 
-pub(super) fn ask(exam: &Exam<'_>, places: &mut Places<'_, '_>) -> Result<Question> {
+pub(super) fn ask(
+    exam: &Exam<'_>,
+    places: &mut Places<'_, '_>,
+    asked: &mut Asked,
+) -> Result<Question> {
     let Places { unused, passing } = places;
     if unused.is_empty() {
         bail!("none of the written holes has a condition");
     }
     for attempt in 0..TRIES.min(unused.len()) as u64 {
-        let (own, condition) = unused.swap_remove(exam.draw(2 + (attempt << 8), unused.len()));
+        let choices = asked.prefer_new(unused.iter().map(|(own, _)| *own));
+        let at = choices[exam.draw(2 + (attempt << 8), choices.len())];
+        let (own, condition) = unused.swap_remove(at);
         let stage = own.stage;
         if !passing.contains_key(&*stage.id) {
             let all: Vec<&Test> = stage.tests.iter().collect();
@@ -45,10 +51,7 @@ pub(super) fn ask(exam: &Exam<'_>, places: &mut Places<'_, '_>) -> Result<Questi
             passing.insert(&stage.id, passed.map(|(test, _)| *test).collect());
         }
         if let Some(red) = try_out(exam, own, &condition, &passing[&*stage.id])? {
-            // A second question is about another function, if there is one.
-            if unused.iter().any(|(other, _)| other.function.path != own.function.path) {
-                unused.retain(|(other, _)| other.function.path != own.function.path);
-            }
+            asked.functions.push(own.function.path.clone());
             return Ok(question(exam, own, &condition, &red));
         }
     }
@@ -137,7 +140,7 @@ fn run(
 fn question(exam: &Exam<'_>, own: &Own<'_>, condition: &Condition, red: &Red) -> Question {
     let Red { test, rule, outcome } = red;
     let mut answer = vec![
-        format!("Rule: {rule}"),
+        format!("One rule that breaks: {rule}"),
         format!(
             "This was tested. {test} (seed {}) then fails with: {}",
             outcome.seed.unwrap_or(1),
@@ -147,7 +150,7 @@ fn question(exam: &Exam<'_>, own: &Own<'_>, condition: &Condition, red: &Red) ->
     answer.extend(outcome.facts.iter().map(|fact| format!("- {fact}")));
     Question {
         ask: format!(
-            "Line {} of your {} checks `{}`. What would go wrong if it checked the opposite, and who would notice first?",
+            "Line {} of your {} checks `{}`. What would go wrong if it checked the opposite? Describe a run that shows it.",
             condition.line,
             own.place(),
             condition.text.split_whitespace().collect::<Vec<_>>().join(" ")

@@ -6,14 +6,17 @@
 //! answer is the real behaviour, not an assumption.
 //!
 //! - [*What is sent next?*](next) Runs a passing test with a trace, and stops the trace where a
-//!   message arrives.
+//!   request for a vote or an append arrives.
 //! - [*Which rule breaks?*](broken) Negates a condition in a hole that the student wrote, and runs
 //!   the stage's tests.
 //! - [*What would users see?*](users) Describes a mistake of the zoo in a function that the student
 //!   wrote.
 //!
-//! In a project without messages, a second mistake takes the place of the first question. If no
-//! mistake fits, as in a Raft of the student's own design, another condition takes its place.
+//! In stages that answer no such request, a mistake takes the place of the first question, and in
+//! those without a condition, of the second. If no mistake fits, as in a Raft of the student's own
+//! design, another condition takes its place.
+//! Each question is about another function, if there are enough. The answers follow all questions,
+//! so that a student can be shown those alone.
 //!
 //! No question is about a hole that [came solved](grader::model::checkpoint).
 //!
@@ -45,6 +48,11 @@ use grader::model::{holes, track};
 
 use crate::similar::handed;
 
+/// The advice above the answers.
+const MARKING: &str = "Give half of a question's points for what happens, and half for the reason. \
+    An answer below shows one harm, so accept any other that the student can show step by step. \
+    Code below is the reference's; the student's may reach the same result in another way.";
+
 /// A question and its answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Question {
@@ -73,10 +81,30 @@ struct Exam<'a> {
     workspace: &'a Workspace,
     sources: &'a Files,
     own: Vec<Own<'a>>,
+    given: &'a Solved,
     build: Build<'a>,
     runner: &'a Runner,
     progress: &'a Progress,
     seed: u64,
+}
+
+/// The subjects of a sheet's questions so far.
+#[derive(Default)]
+struct Asked {
+    /// The paths of the functions.
+    functions: Vec<String>,
+    /// The ids of the zoo's bugs.
+    bugs: Vec<String>,
+}
+
+impl Asked {
+    /// Returns the places of the `candidates` in functions without a question, or else of all.
+    fn prefer_new<'e, 'a: 'e>(&self, candidates: impl Iterator<Item = &'e Own<'a>>) -> Vec<usize> {
+        let is_new: Vec<bool> =
+            candidates.map(|own| !self.functions.contains(&own.function.path)).collect();
+        let has_new = is_new.contains(&true);
+        (0..is_new.len()).filter(|at| is_new[*at] || !has_new).collect()
+    }
 }
 
 /// Creates the questions. Also returns the reasons for questions that could not be created, for
@@ -145,7 +173,7 @@ pub(crate) fn with_checkpoints(
         Ok(Programs::of(stage, &copy.root.join(&folders[&stage.package]), &built, false).ok())
     };
     let (sources, build, runner) = (&sources, &build, &runner(course, options)?);
-    Ok(Exam { workspace, sources, own, build, runner, progress, seed }.ask())
+    Ok(Exam { workspace, sources, own, given: &given, build, runner, progress, seed }.ask())
 }
 
 /// Returns the sheet about the holes of `stages` in these sources, as plain text without a title.
@@ -181,7 +209,7 @@ pub fn sheet_without(
         ));
     }
     let (questions, left_out) =
-        Exam { workspace, sources, own, build, runner, progress, seed }.ask();
+        Exam { workspace, sources, own, given, build, runner, progress, seed }.ask();
     Ok(body(&questions, &left_out, Paint::detect(true)))
 }
 
@@ -257,12 +285,13 @@ impl Exam<'_> {
     fn ask(&self) -> (Vec<Question>, Vec<String>) {
         let (mut questions, mut left_out) = (Vec::new(), Vec::new());
         let mut conditions = broken::conditions_of(self);
-        let mut mistakes = Vec::new();
-        let third = users::ask(self, &mut mistakes);
+        let mut asked = Asked::default();
+        let third = users::ask(self, &mut asked);
         // Project 1 has so few conditions that two of them would be the same on all sheets.
-        let first = next::ask(self).or_else(|why| users::ask(self, &mut mistakes).map_err(|_| why));
-        let second = broken::ask(self, &mut conditions);
-        let mut instead = |why| broken::ask(self, &mut conditions).map_err(|_| why);
+        let first = next::ask(self).or_else(|_| users::ask(self, &mut asked));
+        let second = broken::ask(self, &mut conditions, &mut asked)
+            .or_else(|why| users::ask(self, &mut asked).map_err(|_| why));
+        let mut instead = |why| broken::ask(self, &mut conditions, &mut asked).map_err(|_| why);
         for made in [first.or_else(&mut instead), second, third.or_else(&mut instead)] {
             match made {
                 Ok(question) => questions.push(question),
@@ -302,9 +331,12 @@ impl Own<'_> {
         format!("`{}` ({}:{})", self.function.path, self.file, self.function.open)
     }
 
-    /// Returns the lines of the function, with numbers.
+    /// Returns the lines of the function and of its signature, with numbers.
     fn lines(&self, text: &str) -> Vec<String> {
-        let inside = |number: &usize| (self.function.open..=self.function.close).contains(number);
+        let before = (1..=self.function.open).zip(text.lines());
+        let signature = before.filter(|(_, line)| line.contains("fn ")).last();
+        let first = signature.map_or(self.function.open, |(number, _)| number);
+        let inside = |number: &usize| (first..=self.function.close).contains(number);
         let lines = (1..).zip(text.lines()).filter(|(n, _)| inside(n));
         lines.map(|(n, line)| format!("{n:>4}  {line}")).collect()
     }
@@ -319,6 +351,11 @@ pub fn render(name: &str, questions: &[Question], left_out: &[String], paint: Pa
     )
 }
 
+/// Wraps a line of an answer, unless it is indented, as code and commands are.
+fn lay_out(line: &str) -> Vec<String> {
+    if line.starts_with("  ") { vec![line.to_owned()] } else { wrap(line, 96) }
+}
+
 fn body(questions: &[Question], left_out: &[String], paint: Paint) -> String {
     let mut text = String::new();
     for (number, question) in (1..).zip(questions) {
@@ -326,14 +363,20 @@ fn body(questions: &[Question], left_out: &[String], paint: Paint) -> String {
         let lines = wrap(&question.ask, 96).join("\n   ");
         text += &format!("{number}. {lines}\n\n");
         for line in &question.show {
-            text += &format!("   {line}\n");
+            text += format!("   {line}").trim_end();
+            text += "\n";
         }
-        text += &format!("\n   {}\n", paint.dim("For the examiner:"));
-        for line in &question.answer {
-            for part in wrap(line, 96) {
-                text += &format!("   {part}\n");
-            }
-        }
+    }
+    if !questions.is_empty() {
+        text += &format!(
+            "\n\n{}\n{}\n",
+            paint.strong("For the examiner"),
+            wrap(MARKING, 99).join("\n")
+        );
+    }
+    for (number, question) in (1..).zip(questions) {
+        let lines: Vec<String> = question.answer.iter().flat_map(|line| lay_out(line)).collect();
+        text += &format!("\n{number}. {}\n", lines.join("\n   "));
     }
     for why in left_out {
         text += &format!("\n{}\n", paint.dim(format!("One question is missing: {why}")));
