@@ -156,6 +156,10 @@ impl Exam {
             // A release that keeps no record may have added sheets.
             let unrecorded = repeat::without(old.papers(), &first.sheets);
             first.sheets.extend(unrecorded.iter().map(Paper::without_questions));
+            // The rules for marking are in that code, and some sheets may be marked already.
+            if file == KEYS {
+                page.keep_code_of(old);
+            }
         }
         let unlisted = changes.compare(&first.sheets, &now.sheets);
         if let Some(why) = changes.explain(&first, &now) {

@@ -252,6 +252,11 @@ impl Page {
         &self.data.papers
     }
 
+    /// Takes the code that draws an earlier page, with the texts that it adds to the data.
+    pub fn keep_code_of(&mut self, earlier: Page) {
+        (self.before, self.after) = (earlier.before, earlier.after);
+    }
+
     /// Adds papers at the end.
     pub fn append(&mut self, papers: Vec<Paper>) {
         self.data.papers.extend(papers);

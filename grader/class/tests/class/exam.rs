@@ -102,6 +102,16 @@ fn an_exam_of_project_1_keeps_its_changes_and_their_keys() {
 }
 
 #[test]
+fn a_later_version_is_marked_by_the_rules_of_the_first_ones() {
+    let class = Class::new();
+    run_exam(&class, "quiz", &["--stages", "1"]).ends(0);
+    class.replace("quiz/keys.html", "How to mark.", "How we marked.");
+    run_exam(&class, "quiz", &["--versions", "5"]).ends(0);
+    assert_eq!(papers(&class, "quiz/keys.html").len(), 5);
+    assert!(class.read("quiz/keys.html").contains("How we marked."));
+}
+
+#[test]
 fn a_folder_of_version_0_1_16_keeps_its_keys() {
     let class = Class::new();
     class.write("old/secret.txt", include_str!("former_exam/secret.txt"));
