@@ -36,6 +36,9 @@ pub(crate) const GROUP: &[&str] = &["group", "team", "groupname", "teamname"];
 const GITHUB: &[&str] = &["githubusername", "github"];
 pub(super) const LATE: &[&str] = &["latedays", "dayslate", "late"];
 pub(super) const EXTENSION: &[&str] = &["extension", "extensiondays"];
+/// Chinese words for late work, extensions and deadlines. A title has no spaces around them.
+const CHINESE_LATE: &[&str] =
+    &["迟交", "遲交", "晚交", "补交", "補交", "逾期", "延期", "宽限", "寬限", "截止"];
 pub(super) const STATUS: &[&str] = &["status"];
 pub(super) const DELAY: &[&str] = &["latenesshms"];
 pub(super) const TIME: &[&str] = &["lastmodifiedsubmission", "submissiontime"];
@@ -220,6 +223,7 @@ pub(super) fn is_near_miss(title: &str) -> bool {
         || ["deadline", "duedate", "extradays", "extratime"]
             .iter()
             .any(|part| folded.contains(part))
+        || CHINESE_LATE.iter().any(|word| folded.contains(word))
         || folded.ends_with("slate")
         || LATE.iter().chain(EXTENSION).any(is_typo)
 }

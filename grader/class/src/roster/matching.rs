@@ -25,6 +25,9 @@ use super::uploads::{Download, Platform, Submitters, Upload};
 use super::{Owner, Roster, Rows, agree, distinct};
 use crate::unpack::archive_stem;
 
+/// The characters between the parts of a file's name.
+const SEPARATORS: [char; 4] = [' ', '-', '_', '('];
+
 /// The place of a file among the attempts of its owner. Only orders of one kind can be compared.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Order {
@@ -96,6 +99,10 @@ impl<'a> Matcher<'a> {
         readings.append(&mut pairs);
         let reading = |owner| Reading { owner, upload, order: Order::Unknown };
         readings.extend(self.of_github(stem).into_iter().map(reading));
+        // This comes last, because a platform ends a name with text that the student has chosen.
+        if readings.is_empty() {
+            readings.extend(self.of_pair_and_text(stem).into_iter().map(reading));
+        }
         let owners = distinct(readings.iter().map(|reading| reading.owner.clone()));
         match owners.len() {
             0 => Err(distinct(doubtful)),
@@ -183,6 +190,20 @@ impl<'a> Matcher<'a> {
         both_orders.flat_map(|(name, key)| self.with_key(name, key)).collect()
     }
 
+    /// Returns the students for a name and a key with any text after them, such as
+    /// `20261234_kim_4821`. That text may name a partner, who is then a candidate too.
+    fn of_pair_and_text(&self, stem: &str) -> Vec<Owner> {
+        let mut owners = Vec::new();
+        for (start, end) in splits(stem) {
+            let named = self.of_pair(start);
+            if !named.is_empty() {
+                owners.extend(named);
+                owners.extend(end.split(SEPARATORS).flat_map(|word| self.students(word)));
+            }
+        }
+        owners
+    }
+
     /// Returns the owners of a repository such as `project-1-ada-b`.
     fn of_github(&self, stem: &str) -> Vec<Owner> {
         let roster = self.roster;
@@ -210,7 +231,7 @@ fn assignments<'a>(names: impl Iterator<Item = &'a str>, separator: char) -> Vec
 
 /// Splits a name before each separator, the last one first.
 fn splits(name: &str) -> impl Iterator<Item = (&str, &str)> {
-    name.rmatch_indices([' ', '-', '_', '(']).map(|(at, _)| name.split_at(at))
+    name.rmatch_indices(SEPARATORS).map(|(at, _)| name.split_at(at))
 }
 
 /// Returns a name without the ending of an archive or a document.

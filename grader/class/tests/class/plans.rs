@@ -38,8 +38,23 @@ fn a_file_may_have_the_id_before_the_name() {
     class.write("list.csv", encoding_rs::GBK.encode(roster).0);
     class.run(&["../in", "--plan", "--roster", "../list.csv"]).ends(0).says("张伟 (20231001)");
 
-    // The id and the name must agree.
-    for file in ["20231001_王芳.zip", "20231009-张伟.zip", "20231001_report.zip"] {
+    // Any text may follow both, but it does not tell which attempt is the last.
+    let others =
+        ["20231001_张伟_4821.zip", "王芳-20231002-lab 1 final.zip", "20231001_张伟_9035.zip"];
+    let ran = plan(&class, roster, &others[..2], &[]);
+    ran.says(&format!("张伟 (20231001) {}", others[0]))
+        .says(&format!("王芳 (20231002) {}", others[1]));
+    plan(&class, roster, &others, &[]).ends(1).says("review: 张伟 (20231001): ");
+
+    // The id and the name must agree, and be the only student's in the name.
+    let partners = "20231001_张伟_20231002_王芳.zip";
+    for file in [
+        "20231001_王芳.zip",
+        "20231001_王芳_4821.zip",
+        "20231009-张伟.zip",
+        "20231001_report.zip",
+        partners,
+    ] {
         plan(&class, roster, &[file], &[]).ends(1).says(&format!("(nobody) {file}"));
     }
 }
@@ -102,6 +117,11 @@ fn a_column_about_lateness_is_used_or_stops_the_run() {
         "Due",
     ] {
         let ran = plan(&class, &format!("name,late days,{title}\na,,1"), &["a.zip"], &[]);
+        ran.ends(2).complains(&format!("{title:?} seems to be about lateness"));
+    }
+    // Without a known column for lateness, only the title can tell.
+    for title in ["迟交天数", "逾期（天）", "是否延期", "截止日期"] {
+        let ran = plan(&class, &format!("学号,姓名,{title}\n1,张伟,2"), &["张伟.zip"], &[]);
         ran.ends(2).complains(&format!("{title:?} seems to be about lateness"));
     }
     let roster = "name,Slip days,Latest login,Late quiz (7),Lab (8)\na,,1,1,";
