@@ -14,6 +14,9 @@ const SLACK: f64 = 0.5;
 /// The hours of reading for each hour of writing. It is an estimate.
 const READING: f64 = 1.1;
 
+/// The further hours of the first week, for the set-up and the opening chapters. It is an estimate.
+const FIRST_WEEK: f64 = 4.0;
+
 /// Parses a row of a plan: its stages and its hours.
 fn row(line: &str) -> Option<(Vec<&str>, f64)> {
     let cells: Vec<&str> = line.split('|').map(str::trim).collect();
@@ -23,11 +26,13 @@ fn row(line: &str) -> Option<(Vec<&str>, f64)> {
 }
 
 /// Returns the sentence about a plan's weeks.
-fn hours_with_reading(writing: Vec<f64>) -> String {
-    let weeks = f64::from(u32::try_from(writing.len()).unwrap());
-    let mean = (1.0 + READING) * writing.iter().sum::<f64>() / weeks;
+fn hours_with_reading(writing: impl Iterator<Item = f64>) -> String {
+    let mut hours: Vec<f64> = writing.map(|hours| (1.0 + READING) * hours).collect();
+    hours[0] += FIRST_WEEK;
+    let weeks = f64::from(u32::try_from(hours.len()).unwrap());
+    let mean = hours.iter().sum::<f64>() / weeks;
     let rounded = (mean * 2.0).round() / 2.0;
-    let longest = ((1.0 + READING) * writing.into_iter().fold(0.0, f64::max)).round();
+    let longest = hours.into_iter().fold(0.0, f64::max).round();
     format!("a week takes {rounded} hours on average, and the longest {longest}.")
 }
 
@@ -46,7 +51,7 @@ fn complaints(page: &str, course: &Course) -> Vec<String> {
                 complaints.push(format!("{title}: stage {} is in no week", stage.id));
             }
         }
-        let claim = hours_with_reading(rows.iter().map(|(_, hours)| *hours).collect());
+        let claim = hours_with_reading(rows.iter().map(|(_, hours)| *hours));
         if !plan.replace('\n', " ").contains(&claim) {
             complaints.push(format!("{title}: the plan must say \"{claim}\""));
         }
@@ -78,6 +83,7 @@ fn the_plans_have_every_stage_and_add_up() {
     let course = Course::parse(&text).unwrap();
     let wrong = complaints(&page, &course);
     assert!(wrong.is_empty(), "docs/src/plans.md:\n{}", wrong.join("\n"));
+    assert!(page.contains(&format!("needs\n{FIRST_WEEK} hours more")));
     // Test the check itself: a missing stage, an extra hour, an unknown stage, and a wrong mean.
     for (from, to, says) in [
         ("| 2AA | 3 |", "| 1 | 3 |", "stage 2AA is in no week"),

@@ -320,3 +320,24 @@ fn a_second_sitting_is_not_added_to_the_first() {
         .ends(1)
         .says("zoe: points.csv has no points");
 }
+
+#[test]
+fn the_semesters_columns_have_the_points_of_its_exams() {
+    const PAGE: &str = include_str!("../../../../docs/src/semester.md");
+    let class = Class::new();
+    let commands = PAGE.lines().filter_map(|line| line.strip_prefix("cargo grade exam ../"));
+    let mut maxima = Vec::new();
+    for command in commands {
+        let words: Vec<&str> = command.split(' ').chain(["--versions", "1"]).collect();
+        run_exam(&class, words[0], &words[1..]).ends(0);
+        let sheet = papers(&class, &format!("{}/sheets.html", words[0])).remove(0);
+        let asked = ["questions", "changes"].map(|kind| sheet[kind].as_array().unwrap());
+        let points =
+            asked.into_iter().flatten().map(|one| one["worth"]["points"].as_u64().unwrap());
+        maxima.push(points.sum::<u64>());
+    }
+    let [midterm, last] = maxima[..] else { panic!("the page has other exams: {maxima:?}") };
+    for row in [format!("| Midterm | 8 | | {midterm} |"), format!("| Final | 15 | | {last} |")] {
+        assert!(PAGE.contains(&row), "the page lacks {row}");
+    }
+}

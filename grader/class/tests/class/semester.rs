@@ -119,7 +119,7 @@ struct Column {
 fn columns() -> Vec<Column> {
     let column = |row: &'static str| {
         let cells: Vec<&str> = row.split('|').map(|c| c.trim_matches([' ', '`', '%'])).collect();
-        let shares = [cells[4], cells[5]].map(|share| share.parse().unwrap());
+        let shares = [cells[5], cells[6]].map(|share| share.parse().unwrap());
         Column { title: cells[1], week: cells[2], stages: cells[3], shares }
     };
     PAGE.lines().filter(|line| line.ends_with("% |")).map(column).collect()
