@@ -5,6 +5,7 @@
 //! `.ci/platforms try` sets `STARTER_STEPS=all`, which adds the others.
 
 mod calls;
+mod checkpoint;
 mod solving;
 mod track;
 

@@ -12,9 +12,9 @@ use grader::generate::cut::{Cut, cut_some};
 use grader::generate::markers;
 use grader::grading::cargo_build;
 use grader::model::course::Course;
-use grader::model::manifest;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
+use grader::model::{holes, manifest};
 
 /// The function that a filled hole calls first.
 const GATE: &str = include_str!("../../../../src/generate/templates/gate.rs");
@@ -40,19 +40,25 @@ impl Starter {
 
     /// Hands out a starter of this reference.
     pub fn of(reference: &Workspace) -> Starter {
-        let alone = FOLDER.lock().unwrap_or_else(PoisonError::into_inner);
         let course = reference.course().unwrap();
         let scope = author::handout::Scope::default();
         let mut files = author::handout::starter(reference, &course, &scope).unwrap();
         for (_, text) in files.iter_mut().filter(|(path, _)| path.ends_with("/src/hole.rs")) {
             text.extend(GATE.replace("//!", "//").bytes());
         }
+        Starter::with_files(reference, &files)
+    }
+
+    /// Takes the files of a starter that was made from this reference.
+    pub fn with_files(reference: &Workspace, files: &Files) -> Starter {
+        let alone = FOLDER.lock().unwrap_or_else(PoisonError::into_inner);
+        let course = reference.course().unwrap();
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("starter");
         let root = folder.join("course");
-        tree::sync(&root, &files).unwrap();
+        tree::sync(&root, files).unwrap();
         // The grader must not remember the last student. A new folder has no such records.
         let _ = fs::remove_dir_all(folder.join("target/grade"));
-        tree::write(&folder, &[(".cargo/config.toml".into(), settings(&files).into())].into())
+        tree::write(&folder, &[(".cargo/config.toml".into(), settings(files).into())].into())
             .unwrap();
 
         let mut solutions = tree::read_course(&reference.root).unwrap();
@@ -79,6 +85,26 @@ impl Starter {
             if fs::read_to_string(self.root.join(path)).unwrap() != text {
                 fs::write(self.root.join(path), text).unwrap();
             }
+        }
+    }
+
+    /// Fills the holes of one stage, and leaves all others as they are. They record no calls, so a
+    /// class can grade them.
+    pub fn write(&self, stage: &str) {
+        let is_filled = |id: &str| id.split('.').next() == Some(stage);
+        for path in self.solutions.keys() {
+            let solved = tree::text(&self.solutions, path).unwrap();
+            let Ok(mine) = fs::read_to_string(self.root.join(path)) else { continue };
+            let open: Vec<String> = holes::calls(&mine).into_iter().map(|(id, _)| id).collect();
+            if !open.iter().any(|id| is_filled(id)) {
+                continue;
+            }
+            let stays_open = |id: &str| !is_filled(id) && open.iter().any(|open| open == id);
+            let text = cut_some(solved, Cut::Starter, &stays_open).unwrap();
+            let given: Vec<&str> = mine.lines().filter_map(markers::begin).collect();
+            let text = cut_some(&text, Cut::Gate, &|id| !given.contains(&id)).unwrap();
+            let lines = text.split_inclusive('\n').filter(|line| !line.contains("hole::gate("));
+            fs::write(self.root.join(path), lines.collect::<String>()).unwrap();
         }
     }
 
