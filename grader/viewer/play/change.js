@@ -87,7 +87,9 @@ export function drawMarkingRules() {
         "Other names, numbers and runs are fine, but a step that cannot happen earns no item. " +
         "Add 1 point for the right verdict if the text has earned an item. A verdict alone " +
         "earns nothing, and a text with the wrong verdict earns at most 2 points. A text " +
-        "that refers to another answer on the same sheet earns the items that apply here, too.",
+        "that refers to another answer on the same sheet earns the items that apply here, too. " +
+        "A complete proof need not follow the items: a text that shows correctly that the " +
+        "book's design already allows every run of the changed one earns all three.",
     ),
   );
 }
