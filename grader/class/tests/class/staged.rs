@@ -14,7 +14,8 @@ fn walk(scope: Scope, options: &[&str], missed: &str) {
         reference = track::reference(&reference).unwrap();
     }
     let scope = Scope { checkpoint: Some("4a".into()), ..scope };
-    let mut files = starter(&reference, &reference.course().unwrap(), &scope).unwrap();
+    let whole = reference.course().unwrap();
+    let mut files = starter(&reference, &whole, &scope).unwrap();
     let home = tempfile::tempdir().unwrap();
     let [work, inbox, out] = ["work", "in", "out"].map(|name| home.path().join(name));
     tree::write(&work, &files).unwrap();
@@ -22,7 +23,7 @@ fn walk(scope: Scope, options: &[&str], missed: &str) {
     let course = work.course().unwrap();
     grader::student::pack::pack(&work, &course, &inbox.join("whole.zip")).unwrap();
     let (mut folders, graded) =
-        (work.student_folders(&course).unwrap(), course.select(&[]).unwrap());
+        (work.student_folders(&course).unwrap(), scope.graded(&whole).unwrap());
     folders.retain(|package, _| graded.iter().any(|stage| stage.package == *package));
     let is_staged = |path: &str| folders.values().any(|f| path.starts_with(&format!("{f}/src/")));
     files.retain(|path, _| path == "grader/base.json" || is_staged(path));
