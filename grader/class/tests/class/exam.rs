@@ -102,6 +102,16 @@ fn an_exam_of_project_1_keeps_its_changes_and_their_keys() {
 }
 
 #[test]
+fn a_later_version_is_marked_by_the_rules_of_the_first_ones() {
+    let class = Class::new();
+    run_exam(&class, "quiz", &["--stages", "1"]).ends(0);
+    class.replace("quiz/keys.html", "How to mark.", "How we marked.");
+    run_exam(&class, "quiz", &["--versions", "5"]).ends(0);
+    assert_eq!(papers(&class, "quiz/keys.html").len(), 5);
+    assert!(class.read("quiz/keys.html").contains("How we marked."));
+}
+
+#[test]
 fn a_folder_of_version_0_1_16_keeps_its_keys() {
     let class = Class::new();
     class.write("old/secret.txt", include_str!("former_exam/secret.txt"));
@@ -309,4 +319,25 @@ fn a_second_sitting_is_not_added_to_the_first() {
     plan(&class, "id\nada\nzoe", &["ada.zip", "zoe.zip"], &["--add", "../final/points.csv"])
         .ends(1)
         .says("zoe: points.csv has no points");
+}
+
+#[test]
+fn the_semesters_columns_have_the_points_of_its_exams() {
+    const PAGE: &str = include_str!("../../../../docs/src/semester.md");
+    let class = Class::new();
+    let commands = PAGE.lines().filter_map(|line| line.strip_prefix("cargo grade exam ../"));
+    let mut maxima = Vec::new();
+    for command in commands {
+        let words: Vec<&str> = command.split(' ').chain(["--versions", "1"]).collect();
+        run_exam(&class, words[0], &words[1..]).ends(0);
+        let sheet = papers(&class, &format!("{}/sheets.html", words[0])).remove(0);
+        let asked = ["questions", "changes"].map(|kind| sheet[kind].as_array().unwrap());
+        let points =
+            asked.into_iter().flatten().map(|one| one["worth"]["points"].as_u64().unwrap());
+        maxima.push(points.sum::<u64>());
+    }
+    let [midterm, last] = maxima[..] else { panic!("the page has other exams: {maxima:?}") };
+    for row in [format!("| Midterm | 8 | | {midterm} |"), format!("| Final | 15 | | {last} |")] {
+        assert!(PAGE.contains(&row), "the page lacks {row}");
+    }
 }
