@@ -148,6 +148,11 @@ fn question(exam: &Exam<'_>, own: &Own<'_>, condition: &Condition, red: &Red) ->
         ),
     ];
     answer.extend(outcome.facts.iter().map(|fact| format!("- {fact}")));
+    answer.push(
+        "That test may show only a side effect. A full answer says that the cases which this line \
+         should stop now pass, or the reverse, and what follows from that."
+            .into(),
+    );
     Question {
         ask: format!(
             "Line {} of your {} checks `{}`. What would go wrong if it checked the opposite? Describe a run that shows it.",

@@ -49,8 +49,9 @@ use grader::model::{holes, track};
 use crate::similar::handed;
 
 /// The advice above the answers.
-const MARKING: &str = "Give half of a question's points for what happens, and half for the reason. \
-    An answer below shows one harm, so accept any other that the student can show step by step. \
+const MARKING: &str = "The questions count equally. Give half of a question's points for what happens, \
+    such as the message or the changed line, and half for the reason or the run. An answer below shows \
+    one harm, perhaps not the worst, so accept any other that the student can show step by step. \
     Code below is the reference's; the student's may reach the same result in another way.";
 
 /// A question and its answer.

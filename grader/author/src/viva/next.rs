@@ -101,6 +101,10 @@ fn question(request: &Request, test: &Test, lines: &[Line]) -> Option<Question> 
     show.extend(describe(node, &lines[..arrival])?);
     show.extend([String::new(), told[arrival].clone(), String::new()]);
     show.push("n1@3 is node 1 in term 3. In a log or a message, 5@3 is entry 5, of term 3.".into());
+    show.push(
+        "base= is the entry before the new ones. ok= accepts up to an index, no= refuses a base."
+            .into(),
+    );
     Some(Question {
         ask: format!(
             "These are the last messages of n{node} in a run of your code, with its state before the last one. What does n{node} send next, to whom, and why?"
