@@ -228,9 +228,10 @@ impl StageReport {
     /// The failed and undecided tests, in the order in which a student should read them.
     ///
     /// Directed tests come before storms (tests with many random faults): a storm shows which rule
-    /// is broken, a directed test shows where. Undecided tests come last. In each group, tests of
-    /// earlier holes come first, because they use less code. A hole's directed tests keep the
-    /// order of the suite, which puts basic rules before special cases. Short storms come first.
+    /// is broken, a directed test shows where. The tests of every small case stand between them,
+    /// because they tell no story. Undecided tests come last. In each group, tests of earlier holes
+    /// come first, because they use less code. A hole's directed tests keep the order of the suite,
+    /// which puts basic rules before special cases. Short storms come first.
     pub fn failures(&self) -> Vec<&TestReport> {
         let open = |t: &&TestReport| {
             matches!(t.outcome.status, Status::Fail | Status::Undecided) && !t.needs_another_look()
@@ -242,7 +243,8 @@ impl StageReport {
             // A process that died has reported neither its inputs nor any facts.
             let inputs = if outcome.seed.is_some() { outcome.inputs } else { u64::MAX };
             let storm = test.is_storm().then_some(inputs);
-            (outcome.status == Status::Undecided, storm.is_some(), hole, storm)
+            let undecided = outcome.status == Status::Undecided;
+            (undecided, storm.is_some(), test.tries_every_case(), hole, storm)
         });
         failures
     }
@@ -251,8 +253,8 @@ impl StageReport {
     pub(crate) fn certain_failure(&self) -> Option<&TestReport> {
         let first = self.first_failure()?;
         let mut earlier = self.tests.iter().take_while(|test| test.name != first.name);
-        let waits = earlier.any(|test| test.outcome.status == Status::NotRun && !test.is_storm());
-        (first.outcome.status == Status::Fail && !first.is_storm() && !waits).then_some(first)
+        let waits = earlier.any(|test| test.outcome.status == Status::NotRun && test.is_directed());
+        (first.outcome.status == Status::Fail && first.is_directed() && !waits).then_some(first)
     }
 }
 
@@ -260,6 +262,16 @@ impl TestReport {
     /// Returns true if the test's failure shows the broken rule, but not the place.
     pub(crate) fn is_storm(&self) -> bool {
         self.outcome.is_of_a_storm(&self.name)
+    }
+
+    /// Returns true if the test checks a contract on every small case.
+    fn tries_every_case(&self) -> bool {
+        self.name.split("::").any(|module| module == "cases")
+    }
+
+    /// Returns true if the test tells one story.
+    fn is_directed(&self) -> bool {
+        !self.is_storm() && !self.tries_every_case()
     }
 
     /// Returns true if the test fails and is newer than the student's code.

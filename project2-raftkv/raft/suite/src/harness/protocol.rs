@@ -150,7 +150,7 @@ impl Durable {
 /// The inputs that a suite sends to a node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Input {
-    /// Starts the node. This is always the first input, and comes only once.
+    /// Starts the node. This is always the first input. A later one replaces the node with a new one.
     Start(Config, Durable),
     /// Advances the logical clock by one tick.
     Tick,

@@ -1,6 +1,7 @@
 //! Stage 2AA: leader election (sections 5.1, 5.2 and 5.4.1 of the paper).
 
 mod campaign;
+mod cases;
 mod compacted;
 mod duties;
 mod group;
@@ -36,6 +37,7 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         late::tests(),
         duties::tests(),
         compacted::tests(),
+        cases::tests(),
         storm::tests(),
     ]
     .into_iter()

@@ -2,6 +2,7 @@
 
 mod answers;
 mod append;
+mod cases;
 mod compacted;
 mod crash;
 mod figures;
@@ -40,6 +41,7 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         late::tests(),
         compacted::tests(),
         unwritten::tests(),
+        cases::tests(),
         storm::tests(),
     ]
     .into_iter()

@@ -5,6 +5,7 @@
 //! For an implementation, that means: some messages may leave before the write is durable, others
 //! must wait, and new inputs may arrive in the meantime.
 
+mod cases;
 mod compacted;
 mod contract;
 mod gathered;
@@ -29,6 +30,7 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         inflight::tests(),
         replaced::tests(),
         gathered::tests(),
+        cases::tests(),
         storm::tests(),
     ]
     .into_iter()

@@ -96,7 +96,18 @@ impl<'w> Lab<'w> {
     /// # Errors
     /// The node does not start.
     pub fn node(&self, setup: Setup) -> Outcome<Node<'_>> {
-        Node::start(self, setup)
+        Node::start(self, None, setup)
+    }
+
+    /// Begins the next of many cases. Its node replaces the `earlier` one in the same subject, and the
+    /// trace begins anew, so that a replay shows only the case that has failed.
+    pub(crate) fn next_case<'l>(
+        &'l self,
+        earlier: Option<Node<'l>>,
+        setup: Setup,
+    ) -> Outcome<Node<'l>> {
+        self.recorder.replace(Recorder::new(self.recording(), self.seed));
+        Node::start(self, earlier, setup)
     }
 
     /// Starts a node and lets scripted peers elect it. They play all other members.
@@ -194,7 +205,7 @@ impl<'w> Lab<'w> {
     }
 
     /// Adds facts to the failure of this run.
-    pub(super) fn call_failed(&self, facts: Vec<String>) {
+    pub(crate) fn call_failed(&self, facts: Vec<String>) {
         self.failed_call.replace(facts);
     }
 

@@ -87,7 +87,8 @@ const ROUNDS: usize = 50;
 const SMALL_READYS: usize = 2_000;
 
 impl<'l> Node<'l> {
-    pub(super) fn start(lab: &'l Lab<'l>, setup: Setup) -> Outcome<Self> {
+    /// Starts a node. It replaces the `earlier` one in that node's subject, or else gets a new subject.
+    pub(super) fn start(lab: &'l Lab<'l>, earlier: Option<Self>, setup: Setup) -> Outcome<Self> {
         let Setup { mut config, image } = setup;
         if config.seed == 0 {
             config.seed = lab.seed().wrapping_mul(1000).wrapping_add(config.id);
@@ -109,7 +110,7 @@ impl<'l> Node<'l> {
             readys: 0,
         };
         lab.tell(|to, now| to.starts(now, node.id));
-        node.begin(node.config.applied)?;
+        node.begin(earlier.and_then(|node| node.link), node.config.applied)?;
         Ok(node)
     }
 
@@ -121,11 +122,11 @@ impl<'l> Node<'l> {
     /// if the node breaks one of its rules.
     pub fn boot(&mut self, applied: u64) -> Outcome {
         self.lab.tell(|to, now| to.boots(now, self.id));
-        self.begin(applied)
+        self.begin(None, applied)
     }
 
-    fn begin(&mut self, applied: u64) -> Outcome {
-        self.link = Some(self.lab.launch()?);
+    fn begin(&mut self, link: Option<Box<dyn Link<RaftNode>>>, applied: u64) -> Outcome {
+        self.link = Some(link.map_or_else(|| self.lab.launch(), Ok)?);
         let applied = applied.max(self.disk.durable().conf_index);
         self.config.applied = applied;
         self.discipline = Discipline::new(self.id, applied);

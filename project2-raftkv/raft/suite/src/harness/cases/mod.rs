@@ -1,0 +1,154 @@
+//! Checks the sentences of a contract on every small case.
+//!
+//! An example finds the mistakes that its author has thought of. Those that remain need two
+//! conditions at once, such as a single voter that has also restarted. People miss such pairs, but a
+//! loop does not.
+//!
+//! - A [`Case`] is a node's state at its start, and a few [`Step`]s. A stage lists the things that a
+//!   hole's result depends on, and goes through their combinations.
+//! - Each step causes one or more [`Call`]s: an input, the state before and after it, and the effects.
+//! - A [`Check`] is one sentence of a contract. It sees each call, with the calls before it. Where the
+//!   contract leaves a choice, a check accepts every choice.
+//!
+//! [`check_all`] begins with the shortest cases, so the first failure is a simplest one. All cases of
+//! a test share one subject, because in a class each launch starts a sandbox.
+
+mod call;
+mod trial;
+
+use proto::eraftpb::Message;
+use sim::failure::{Failure, Outcome};
+
+pub(crate) use call::{Call, Event, History, Ready, State};
+
+use crate::harness::world::{Lab, Setup, World};
+use trial::Trial;
+
+/// One sentence of a hole's contract.
+#[derive(Clone, Copy)]
+pub(crate) struct Check {
+    pub(crate) hole: &'static str,
+    pub(crate) sentence: &'static str,
+    /// Returns whether the last call keeps the sentence, or `None` if it says nothing about that call.
+    pub(crate) holds: fn(&History) -> Option<bool>,
+}
+
+/// Something that happens to the node. Its Readys are then taken, but their writes are not durable
+/// before a `Sync`.
+#[derive(Debug, Clone)]
+pub(crate) enum Step {
+    Arrives(Box<Message>),
+    /// A message arrives, and no Ready is taken. So its entries are not in the storage yet.
+    ArrivesUnwritten(Box<Message>),
+    /// A message arrives, and one Ready is taken. It is advanced only after the next input.
+    ArrivesUnadvanced(Box<Message>),
+    Campaigns,
+    Ticks,
+    /// A client proposes an entry with this many bytes.
+    Proposes(usize),
+    /// A client of this node asks for a read. Any other node forwards the request.
+    Reads(u64),
+    /// The oldest unfinished write becomes durable.
+    SyncsOne,
+    /// All unfinished writes become durable, one by one.
+    Syncs,
+    /// This peer answers all messages that are on their way to it, in order.
+    Answers(u64),
+    /// The newest message to this peer overtakes the others, and is answered.
+    AnswersNewest(u64),
+    /// This peer's oldest answer arrives again.
+    Repeats(u64),
+}
+
+/// A start of the node n1, and the steps that follow.
+#[derive(Debug, Clone)]
+pub(crate) struct Case {
+    pub(crate) setup: Setup,
+    /// The state whose log all peers have at the start.
+    pub(crate) peers: Setup,
+    pub(crate) steps: Vec<Step>,
+}
+
+impl Case {
+    /// Creates a case whose peers have the node's log.
+    pub(crate) fn new(setup: Setup) -> Case {
+        Case { peers: setup.clone(), setup, steps: Vec::new() }
+    }
+
+    /// Returns this case with further steps.
+    pub(crate) fn then(&self, steps: impl IntoIterator<Item = Step>) -> Case {
+        let mut case = self.clone();
+        case.steps.extend(steps);
+        case
+    }
+
+    fn size(&self) -> (usize, usize, u64) {
+        let image = &self.setup.image;
+        (self.steps.len(), image.conf.voters.len() + image.conf.learners.len(), image.last().0)
+    }
+}
+
+/// Continues each of the `starts` with each pair of `steps`. Each triple continues only `copies` of
+/// them, because the whole product is too large.
+pub(crate) fn pairs_and_triples(starts: &[Case], steps: &[Step], copies: usize) -> Vec<Case> {
+    let mut cases = Vec::new();
+    let mut turns = starts.iter().cycle();
+    for first in steps {
+        for second in steps {
+            let pair = [first.clone(), second.clone()];
+            cases.extend(starts.iter().map(|start| start.then(pair.clone())));
+            for third in steps {
+                for start in turns.by_ref().take(copies) {
+                    cases.push(start.then(pair.clone()).then([third.clone()]));
+                }
+            }
+        }
+    }
+    cases
+}
+
+/// Runs all cases, and applies all checks to each of their calls.
+///
+/// # Errors
+/// The first call that breaks a sentence, with its case. A check that never applies fails, too.
+pub(crate) fn check_all(run: &mut World, checks: &[Check], mut cases: Vec<Case>) -> Outcome {
+    cases.sort_by_key(Case::size);
+    let lab = Lab::new(run);
+    let mut has_applied = vec![false; checks.len()];
+    let mut subject = None;
+    for case in &cases {
+        let node = lab.next_case(subject.take(), case.setup.clone())?;
+        let mut trial = Trial::new(node, case)?;
+        let mut judge = |history: &History| {
+            for (check, has_applied) in checks.iter().zip(&mut has_applied) {
+                match (check.holds)(history) {
+                    Some(false) => return Err(check.failure(history.last())),
+                    Some(true) => *has_applied = true,
+                    None => {}
+                }
+            }
+            Ok(())
+        };
+        let result = case.steps.iter().try_for_each(|step| trial.take(step, &mut judge));
+        result.inspect_err(|_| lab.call_failed(trial.describe()))?;
+        subject = Some(trial.into_node());
+    }
+    match checks.iter().zip(has_applied).find(|(_, has_applied)| !has_applied) {
+        Some((check, _)) => Err(Failure::broke(
+            format!("no case has reached this sentence of `{}`", check.hole),
+            format!("the contract says: \"{}\"", check.sentence),
+            format!("in {} cases, the node never got into that situation", cases.len()),
+        )),
+        None => Ok(()),
+    }
+}
+
+impl Check {
+    fn failure(&self, call: &Call) -> Failure {
+        Failure::broke(
+            format!("`{}` breaks its contract in the last call of the case below", self.hole),
+            format!("the contract says: \"{}\"", self.sentence),
+            format!("after that call: {}", call.show_result()),
+        )
+    }
+}

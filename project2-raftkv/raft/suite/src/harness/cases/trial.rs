@@ -1,0 +1,245 @@
+//! Runs one case: turns its steps into calls, and plays the peers.
+//!
+//! A peer answers only messages that the node has really sent. So each case is one that a real run
+//! can reach, whatever the node sends and when.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use proto::eraftpb::{Message, MessageType};
+use sim::failure::{Failure, Outcome};
+
+use super::call::{Released, show_log};
+use super::{Call, Case, Event, History, Ready, State, Step};
+use crate::harness::messages::Packet;
+use crate::harness::protocol::{Input, Level};
+use crate::harness::world::disk::Image;
+use crate::harness::world::{Node, ScriptedPeers};
+use crate::harness::{members, messages, notation};
+
+/// Applies the checks to the last call.
+type Judge<'j> = &'j mut dyn FnMut(&History) -> Outcome;
+
+pub(super) struct Trial<'l, 'c> {
+    case: &'c Case,
+    node: Node<'l>,
+    peers: ScriptedPeers,
+    history: History,
+    state: State,
+    /// The input that the node is handling. It belongs to the case if the node panics.
+    current: Option<Event>,
+    /// The number of each unfinished write, with the index and term of its last entry.
+    writes: VecDeque<(u64, Option<(u64, u64)>)>,
+    /// The unanswered messages to each peer, with the calls that have sent them.
+    on_the_way: BTreeMap<u64, Vec<(usize, Message)>>,
+    /// Each peer's oldest answer to an append or a heartbeat.
+    oldest_answers: BTreeMap<u64, Event>,
+}
+
+impl<'l, 'c> Trial<'l, 'c> {
+    pub(super) fn new(mut node: Node<'l>, case: &'c Case) -> Outcome<Self> {
+        let conf = &case.setup.image.conf;
+        Ok(Trial {
+            case,
+            peers: ScriptedPeers::like(&case.peers, &[&conf.voters[..], &conf.learners].concat()),
+            history: History { config: node.config().clone(), calls: Vec::new() },
+            state: observe(&mut node)?,
+            node,
+            current: None,
+            writes: VecDeque::new(),
+            on_the_way: BTreeMap::new(),
+            oldest_answers: BTreeMap::new(),
+        })
+    }
+
+    pub(super) fn into_node(self) -> Node<'l> {
+        self.node
+    }
+
+    /// Takes a step. A step without a matching write or message causes no call.
+    pub(super) fn take(&mut self, step: &Step, judge: Judge) -> Outcome {
+        let events = match step {
+            Step::Arrives(message)
+            | Step::ArrivesUnwritten(message)
+            | Step::ArrivesUnadvanced(message) => {
+                vec![Event::Message { message: message.clone(), asked_in: None }]
+            }
+            Step::Campaigns => vec![Event::Campaign],
+            Step::Ticks => vec![Event::Tick],
+            Step::Proposes(bytes) => vec![Event::Proposal(vec![b'x'; *bytes])],
+            Step::Reads(from) => {
+                let context = format!("read {}", self.history.calls.len() + 1).into_bytes();
+                vec![Event::Read { from: *from, context }]
+            }
+            Step::SyncsOne => self.syncs().take(1).collect(),
+            Step::Syncs => self.syncs().collect(),
+            Step::Answers(peer) => {
+                let requests = self.on_the_way.remove(peer).unwrap_or_default();
+                requests.into_iter().filter_map(|request| self.answer(request)).collect()
+            }
+            Step::AnswersNewest(peer) => {
+                let newest = self.on_the_way.get_mut(peer).and_then(Vec::pop);
+                Vec::from_iter(newest.and_then(|request| self.answer(request)))
+            }
+            Step::Repeats(peer) => Vec::from_iter(self.oldest_answers.get(peer).cloned()),
+        };
+        for event in events {
+            self.call(event, step)?;
+            judge(&self.history)?;
+        }
+        Ok(())
+    }
+
+    fn syncs(&self) -> impl Iterator<Item = Event> {
+        self.writes.iter().map(|&(_, last)| Event::Sync { last })
+    }
+
+    fn answer(&mut self, (asked_in, request): (usize, Message)) -> Option<Event> {
+        let message = Box::new(self.peers.answer(&request)?);
+        let answer = Event::Message { message, asked_in: Some(asked_in) };
+        if request.msg_type() != MessageType::MsgRequestVote {
+            self.oldest_answers.entry(request.to).or_insert_with(|| answer.clone());
+        }
+        Some(answer)
+    }
+
+    fn call(&mut self, event: Event, step: &Step) -> Outcome {
+        self.current = Some(event.clone());
+        let refusal = self.input(&event)?.err();
+        self.node.advance()?;
+        let has_ready = !matches!(step, Step::ArrivesUnwritten(_) | Step::ArrivesUnadvanced(_));
+        let mut readys = Vec::new();
+        if matches!(step, Step::ArrivesUnadvanced(_)) {
+            readys.extend(self.take_ready()?);
+        }
+        while has_ready && let Some(ready) = self.take_ready()? {
+            readys.push(ready);
+            self.node.advance()?;
+        }
+        let (sent, released) = outputs(&readys);
+        for message in &sent {
+            let on_the_way = self.on_the_way.entry(message.to).or_default();
+            on_the_way.push((self.history.calls.len(), message.clone()));
+        }
+        let after = State { is_writing: !self.writes.is_empty(), ..observe(&mut self.node)? };
+        let before = std::mem::replace(&mut self.state, after.clone());
+        let call = Call { before, event, refusal, has_ready, readys, sent, released, after };
+        self.history.calls.push(call);
+        self.current = None;
+        Ok(())
+    }
+
+    /// Gives the node its input, and returns its answer.
+    fn input(&mut self, event: &Event) -> Outcome<Result<(), String>> {
+        let node = &mut self.node;
+        match event {
+            Event::Message { message, .. } => node.deliver(&(**message).clone().into()).map(Ok),
+            Event::Campaign => node.order(Input::Campaign),
+            Event::Tick => node.order(Input::Tick),
+            Event::Proposal(data) => node.propose(data),
+            Event::Read { from, context } if *from == node.id => {
+                node.order(Input::ReadIndex(context.clone().into()))
+            }
+            Event::Read { from, context } => {
+                let request = messages::message(MessageType::MsgReadIndex, *from, node.id, 0);
+                let entries = vec![messages::entry(0, 0, context)];
+                node.deliver(&Message { entries, ..request }.into()).map(Ok)
+            }
+            Event::Sync { .. } => {
+                let (number, _) = self.writes.pop_front().expect("each write gets one event");
+                node.advance()?;
+                node.persisted(number).map(|_| Ok(()))
+            }
+        }
+    }
+
+    fn take_ready(&mut self) -> Outcome<Option<Ready>> {
+        let (written, durable) = (self.node.disk.written().hard, self.node.disk.durable().hard);
+        let Some(taken) = self.node.take()? else { return Ok(None) };
+        let last = taken.entries.last().map(|entry| (entry.index, entry.term));
+        let hard = taken.hard_state.unwrap_or(written);
+        // Any other Ready becomes durable together with the next of these.
+        if last.is_some() || (hard.term, hard.vote) != (written.term, written.vote) {
+            self.writes.push_back((taken.number, last));
+        }
+        Ok(Some(Ready { taken, written, durable }))
+    }
+
+    /// Returns the lines that show the case up to its last call.
+    pub(super) fn describe(&self) -> Vec<String> {
+        let (image, config) = (&self.case.setup.image, &self.history.config);
+        let mut lines = vec![format!(
+            "start:  n1 with {}, log {}; members {}",
+            notation::hard_state(&image.hard),
+            show_log(image),
+            members::show(&image.conf),
+        )];
+        if self.case.peers.image.entries != image.entries {
+            lines.push(format!("peers:  log {}", show_log(&self.case.peers.image)));
+        }
+        if config.max_size_per_msg == 0 {
+            lines.push("option: max_size_per_msg is 0".into());
+        }
+        if config.max_uncommitted_size != u64::MAX {
+            lines.push(format!("option: max_uncommitted_size is {}", config.max_uncommitted_size));
+        }
+        if config.heartbeat_tick > 1 {
+            lines.push(format!("option: heartbeat_tick is {}", config.heartbeat_tick));
+        }
+        for (number, call) in (1..).zip(&self.history.calls) {
+            let note = match (call.has_ready, call.readys.is_empty()) {
+                (true, _) => "",
+                (false, true) => ", and no Ready is taken",
+                (false, false) => ", and its Ready is advanced only after the next input",
+            };
+            lines.push(format!("call {number}: {}{note}", call.event.show()));
+        }
+        lines.extend(self.current.iter().map(|event| format!("last call: {}", event.show())));
+        // Before stage 2AC, the Readys are the test's own.
+        if self.current.is_none() && config.level == Level::Node {
+            lines.extend(self.history.last().readys.iter().map(|ready| ready.taken.show()));
+        }
+        lines
+    }
+}
+
+/// Returns the messages of these Readys, and apart from them the reads that they answer.
+fn outputs(readys: &[Ready]) -> (Vec<Message>, Vec<Released>) {
+    let (mut sent, mut released) = (Vec::new(), Vec::new());
+    for Ready { taken, .. } in readys {
+        for (index, context) in taken.reads.iter().cloned() {
+            released.push(Released { to: 1, index, context });
+        }
+        for Packet { msg, .. } in taken.messages.iter().chain(&taken.persisted_messages) {
+            if msg.msg_type() == MessageType::MsgReadIndexResp {
+                let context = msg.entries.first().map(|entry| entry.data.to_vec());
+                let (to, index) = (msg.to, msg.index);
+                released.push(Released { to, index, context: context.unwrap_or_default() });
+            } else {
+                sent.push(msg.clone());
+            }
+        }
+    }
+    (sent, released)
+}
+
+fn observe(node: &mut Node) -> Outcome<State> {
+    let status = node.status()?;
+    let first = node.disk.written().truncated.0 + 1;
+    let entries = node.log(first, status.last_index + 1)?.map_err(|why| {
+        Failure::broke(
+            "a node does not return its own log",
+            format!("n{} reports that its log ends at {}", node.id, status.last_index),
+            format!("it answers: {why}"),
+        )
+    })?;
+    let Image { hard, truncated, conf, entries: written, .. } = node.disk.written().clone();
+    Ok(State {
+        status,
+        log: Image { conf, truncated, entries, ..Image::default() },
+        written,
+        written_hard: hard,
+        is_writing: false,
+        durable: node.disk.durable().last().0,
+        handed_out: node.discipline.applied(),
+    })
+}

@@ -1,0 +1,287 @@
+//! The sentences of this stage's contracts, as checks of one call.
+
+use std::collections::BTreeSet;
+
+use proto::eraftpb::{Message, MessageType};
+
+use crate::harness::cases::{Call, Check, Event, History};
+use crate::harness::protocol::Role;
+
+/// Returns the last call and its message, if one has arrived.
+fn arrived(history: &History) -> Option<(&Call, &Message)> {
+    let call = history.last();
+    let Event::Message { message, .. } = &call.event else { return None };
+    Some((call, message))
+}
+
+/// Returns a call's message of this kind, unless its term is older than the node's.
+fn current(call: &Call, kind: MessageType) -> Option<&Message> {
+    call.arrived(kind).filter(|message| message.term >= call.before.status.term)
+}
+
+fn grants_vote(call: &Call) -> bool {
+    let is_answer = |sent: &&Message| sent.msg_type() == MessageType::MsgRequestVoteResponse;
+    call.sent.iter().filter(is_answer).any(|answer| !answer.reject)
+}
+
+/// Returns the last call's vote request, with the node's vote and leader in the request's term.
+fn asked(history: &History) -> Option<(&Message, u64, u64)> {
+    let call = history.last();
+    let request = current(call, MessageType::MsgRequestVote)?;
+    let status = &call.before.status;
+    Some(if request.term == status.term {
+        (request, status.vote, status.leader)
+    } else {
+        (request, 0, 0)
+    })
+}
+
+pub(super) const FOLLOWING: [Check; 9] = [
+    Check {
+        hole: "2AA.meet_term",
+        sentence: "`m.term` is larger: the node adopts that term. If only the leader of a term can \
+                   send this kind of message, the node follows the sender as well.",
+        holds: |history| {
+            let (call, message) = arrived(history)?;
+            let is_from_leader = message.msg_type() == MessageType::MsgHeartbeat;
+            let leader = if is_from_leader { message.from } else { 0 };
+            let after = &call.after.status;
+            let adopts = after.term == message.term && after.role == Role::Follower;
+            (message.term > call.before.status.term).then_some(adopts && after.leader == leader)
+        },
+    },
+    Check {
+        hole: "2AA.meet_term",
+        sentence: "`m.term` is smaller: the sender is behind. Requests are answered, so that it \
+                   learns this node's term. Votes are refused. The other kinds are ignored.",
+        holds: |history| {
+            let (call, message) = arrived(history)?;
+            let is_request = [MessageType::MsgHeartbeat, MessageType::MsgRequestVote]
+                .contains(&message.msg_type());
+            let term = call.before.status.term;
+            let only_answers = call.sent.iter().all(|sent| is_request && sent.term == term);
+            let is_unchanged = call.after.status == call.before.status;
+            (message.term < term).then_some(is_unchanged && only_answers && !grants_vote(call))
+        },
+    },
+    Check {
+        hole: "2AA.become_follower",
+        sentence: "The vote is cleared only if the term changes.",
+        holds: |history| {
+            let call = arrived(history).map(|(call, _)| call).filter(|call| !grants_vote(call))?;
+            let (before, after) = (&call.before.status, &call.after.status);
+            Some(after.vote == if after.term == before.term { before.vote } else { 0 })
+        },
+    },
+    Check {
+        hole: "2AA.request_vote",
+        sentence: "Sends exactly one answer.",
+        holds: |history| {
+            let (request, ..) = asked(history)?;
+            let answers = history.last().sent_to(request.from, MessageType::MsgRequestVoteResponse);
+            Some(matches!(answers[..], [answer] if answer.term == request.term))
+        },
+    },
+    Check {
+        hole: "2AA.request_vote",
+        sentence: "One candidate per term gets the vote, and only if its log is up to date. It may \
+                   ask twice, because an answer can be lost. A node that knows the leader of this \
+                   term grants no new vote in it.",
+        holds: |history| {
+            let (request, vote, leader) = asked(history)?;
+            let status = &history.last().before.status;
+            let is_free = vote == request.from || (vote == 0 && leader == 0);
+            let is_up_to_date =
+                (request.log_term, request.index) >= (status.last_term, status.last_index);
+            Some(grants_vote(history.last()) == (is_free && is_up_to_date))
+        },
+    },
+    Check {
+        hole: "2AA.request_vote",
+        sentence: "One candidate per term gets the vote.",
+        holds: |history| {
+            let (request, ..) = asked(history)?;
+            grants_vote(history.last()).then_some(history.last().after.status.vote == request.from)
+        },
+    },
+    Check {
+        hole: "2AA.follow",
+        sentence: "A follower stores the leader. A `Candidate` or `PreCandidate` becomes a follower \
+                   of that leader.",
+        holds: |history| {
+            let heartbeat = current(history.last(), MessageType::MsgHeartbeat)?;
+            let after = &history.last().after.status;
+            Some(after.role == Role::Follower && after.leader == heartbeat.from)
+        },
+    },
+    Check {
+        hole: "2AA.follow",
+        sentence: "Answers a heartbeat of this term's leader.",
+        holds: |history| {
+            let heartbeat = current(history.last(), MessageType::MsgHeartbeat)?;
+            let answers = history.last().sent_to(heartbeat.from, MessageType::MsgHeartbeatResponse);
+            Some(matches!(answers[..], [answer] if answer.term == heartbeat.term))
+        },
+    },
+    Check {
+        hole: "2AA.follow",
+        sentence: "The commit index rises to the heartbeat's, and never falls.",
+        holds: |history| {
+            let Call { before, after, .. } = history.last();
+            let heartbeat = current(history.last(), MessageType::MsgHeartbeat)?;
+            Some(after.status.committed == heartbeat.commit.max(before.status.committed))
+        },
+    },
+];
+
+/// Returns true if the node has begun a campaign in this call.
+fn campaigns(call: &Call) -> bool {
+    matches!(call.event, Event::Campaign | Event::Tick)
+        && call.after.status.term > call.before.status.term
+}
+
+/// Returns true if this call must restart the election timer.
+fn restarts_timer(call: &Call) -> bool {
+    let (before, after) = (&call.before.status, &call.after.status);
+    (before.term, before.role) != (after.term, after.role)
+        || grants_vote(call)
+        || current(call, MessageType::MsgHeartbeat).is_some()
+}
+
+/// Returns the call that has last restarted the timer, and the ticks since. The last call must be a
+/// tick of a node that does not lead.
+fn timer(history: &History) -> Option<(Option<&Call>, u64)> {
+    let call = history.last();
+    let since = history.earlier().iter().rev().take_while(|call| !restarts_timer(call));
+    let ticks = since.filter(|call| matches!(call.event, Event::Tick)).count() as u64 + 1;
+    let restart = history.earlier().iter().rfind(|call| restarts_timer(call));
+    (matches!(call.event, Event::Tick) && !call.before.leads()).then_some((restart, ticks))
+}
+
+/// Returns whether the node waits for its shortest timeout, if this kind of call has restarted the timer.
+fn waits_after(history: &History, is_cause: fn(&Call) -> bool) -> Option<bool> {
+    let (restart, ticks) = timer(history)?;
+    let applies = restart.is_some_and(is_cause) && ticks < history.config.election_tick;
+    applies.then(|| !campaigns(history.last()))
+}
+
+/// Returns the voters that have answered the present campaign in this way, with the node itself.
+fn answered(history: &History, reject: bool) -> usize {
+    let term = history.last().before.status.term;
+    let answers =
+        history.calls.iter().filter_map(|c| c.arrived(MessageType::MsgRequestVoteResponse));
+    let counted = answers.filter(|answer| answer.term == term && answer.reject == reject);
+    counted.map(|answer| answer.from).collect::<BTreeSet<_>>().len() + usize::from(!reject)
+}
+
+/// Returns true if each of these members gets exactly one message of this kind, and no other member does.
+fn reaches(call: &Call, kind: MessageType, members: &[u64]) -> bool {
+    (2..=3).all(|id| call.sent_to(id, kind).len() == usize::from(members.contains(&id)))
+}
+
+fn sends_heartbeat(call: &Call) -> bool {
+    call.sent.iter().any(|sent| sent.msg_type() == MessageType::MsgHeartbeat)
+}
+
+pub(super) const ELECTING: [Check; 9] = [
+    Check {
+        hole: "2AA.campaign",
+        sentence: "Becomes a candidate, votes for itself, and asks all other voters. The node \
+                   becomes the leader at once, and sends no requests, if it needs no other vote.",
+        holds: |history| {
+            let call = Some(history.last()).filter(|call| campaigns(call))?;
+            let (after, voters) = (&call.after.status, &call.before.log.conf.voters);
+            let role = if voters.len() == 1 { Role::Leader } else { Role::Candidate };
+            let is_next = after.term == call.before.status.term + 1 && after.vote == 1;
+            Some(
+                is_next && after.role == role && reaches(call, MessageType::MsgRequestVote, voters),
+            )
+        },
+    },
+    Check {
+        hole: "2AA.vote_response",
+        sentence: "Only a `Candidate` counts the answer. A candidate that has won becomes the \
+                   leader. A candidate that can no longer win becomes a follower without a leader, \
+                   in the same term.",
+        holds: |history| {
+            let call = history.last();
+            let (before, after) = (&call.before.status, &call.after.status);
+            call.arrived(MessageType::MsgRequestVoteResponse).filter(|m| m.term == before.term)?;
+            let voters = call.before.log.conf.voters.len();
+            let expected = match before.role {
+                Role::Candidate if 2 * answered(history, false) > voters => (Role::Leader, 1),
+                Role::Candidate if 2 * answered(history, true) >= voters => (Role::Follower, 0),
+                role => (role, before.leader),
+            };
+            Some((after.role, after.leader) == expected && after.term == before.term)
+        },
+    },
+    Check {
+        hole: "2AA.heartbeat",
+        sentence: "Sends a heartbeat to every other member. Learners are members, too.",
+        holds: |history| {
+            let call = history.last();
+            let conf = &call.before.log.conf;
+            let members = [&conf.voters[..], &conf.learners].concat();
+            let is_tick = matches!(call.event, Event::Tick);
+            let beats = is_tick && call.before.leads() && sends_heartbeat(call);
+            beats.then(|| reaches(call, MessageType::MsgHeartbeat, &members))
+        },
+    },
+    Check {
+        hole: "2AA.tick",
+        sentence: "Handles a tick on a leader: sends heartbeats every `heartbeat_tick` ticks.",
+        holds: |history| {
+            let is_leaders_tick =
+                |call: &&Call| call.before.leads() && matches!(call.event, Event::Tick);
+            let call = Some(history.last()).filter(is_leaders_tick)?;
+            let leadership = history.calls.iter().rev().take_while(|call| call.before.leads());
+            let ticks = leadership.filter(is_leaders_tick).count() as u64;
+            let has_members = call.after.status.progress.len() > 1;
+            let is_due = ticks.is_multiple_of(history.config.heartbeat_tick);
+            has_members.then(|| sends_heartbeat(call) == is_due)
+        },
+    },
+    Check {
+        hole: "2AA.heartbeat",
+        sentence: "Its commit index is the smaller of `log.committed` and the member's `match_index`.",
+        holds: |history| {
+            let Call { after, sent, .. } = history.last();
+            let beats = sent.iter().filter(|sent| sent.msg_type() == MessageType::MsgHeartbeat);
+            let is_right = |beat: &Message| {
+                let matched = after.progress(beat.to).map(|(matched, _)| matched);
+                Some(beat.commit) == matched.min(Some(after.status.committed))
+            };
+            beats.map(is_right).reduce(|all, next| all && next)
+        },
+    },
+    Check {
+        hole: "2AA.request_vote",
+        sentence: "A granted vote restarts the election timer.",
+        holds: |history| waits_after(history, grants_vote),
+    },
+    Check {
+        hole: "2AA.follow",
+        sentence: "A follower stores the leader and restarts its election timer.",
+        holds: |history| {
+            waits_after(history, |call| call.arrived(MessageType::MsgHeartbeat).is_some())
+        },
+    },
+    Check {
+        hole: "2AA.become_follower",
+        sentence: "The leader, both timers, the votes, `opening`, `uncommitted_size` and the \
+                   waiting reads are always cleared.",
+        holds: |history| {
+            waits_after(history, |call| call.after.status.role != call.before.status.role)
+        },
+    },
+    Check {
+        hole: "2AA.tick",
+        sentence: "Counts it, and campaigns when the election timeout is reached. ... A refusal \
+                   leaves the timer running.",
+        holds: |history| {
+            let (_, ticks) = timer(history)?;
+            (ticks >= 2 * history.config.election_tick - 1).then(|| campaigns(history.last()))
+        },
+    },
+];
