@@ -76,6 +76,7 @@ pub(super) struct Room {
 
 /// How far a store has come with its accepted writes.
 #[derive(Debug, Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "the disk and the followers advance apart")]
 pub(super) struct Progress {
     /// True if the disk is working on them.
     pub(super) is_busy: bool,

@@ -62,10 +62,10 @@ enum Regions {
 
 /// How far the transaction's own client gets before it dies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Death {
-    AfterFirstPrewrite,
-    AfterAllPrewrites,
-    AfterPrimaryCommit,
+enum DeathAfter {
+    FirstPrewrite,
+    AllPrewrites,
+    PrimaryCommit,
 }
 
 /// The call with which another client finds out the fate of a dead client's transaction.
@@ -84,7 +84,7 @@ enum Story {
     /// The client gives up before its last prewrite.
     RollsBack,
     /// The client dies, and another one finishes its transaction.
-    Dies(Death, Question),
+    Dies(DeathAfter, Question),
 }
 
 /// Something that another client does while an answer is missing.
@@ -144,15 +144,15 @@ fn stories(mode: Mode, regions: Regions, is_pessimistic: bool) -> Vec<Story> {
     if regions == Regions::Splitting {
         return stories;
     }
-    let mut deaths = vec![Death::AfterAllPrewrites];
+    let mut deaths = vec![DeathAfter::AllPrewrites];
     if regions == Regions::Two {
         stories.push(Story::RollsBack);
-        deaths.extend([Death::AfterFirstPrewrite, Death::AfterPrimaryCommit]);
+        deaths.extend([DeathAfter::FirstPrewrite, DeathAfter::PrimaryCommit]);
     }
     for death in deaths {
         stories.push(Story::Dies(death, Question::Status));
         stories.push(Story::Dies(death, Question::Cleanup));
-        if mode == Mode::Async && death != Death::AfterPrimaryCommit {
+        if mode == Mode::Async && death != DeathAfter::PrimaryCommit {
             stories.push(Story::Dies(death, Question::SecondaryLocks));
         }
     }

@@ -14,7 +14,7 @@ use proto::tikvpb::tikv_server::Tikv as _;
 use super::world::{
     START, TTL, World, call, commit_request, lock_request, mutation, status_request,
 };
-use super::{Death, Fate, Mode, PRIMARY, Question, Regions, SECONDARY, Story, Transaction};
+use super::{DeathAfter, Fate, Mode, PRIMARY, Question, Regions, SECONDARY, Story, Transaction};
 
 const BOTH: &[&str] = &[PRIMARY, SECONDARY];
 
@@ -138,7 +138,7 @@ async fn commit(world: &mut World) -> Fate {
 
 /// Prewrites only the primary, and then rolls back both keys.
 async fn roll_back(world: &mut World) -> Fate {
-    run_until(world, Death::AfterFirstPrewrite).await;
+    run_until(world, DeathAfter::FirstPrewrite).await;
     let keys: Vec<_> = BOTH.iter().map(|&key| key.into()).collect();
     if world.case.transaction.is_pessimistic {
         let release = PessimisticRollbackRequest {
@@ -155,17 +155,17 @@ async fn roll_back(world: &mut World) -> Fate {
 }
 
 /// Makes the first calls of the transaction, without a loss.
-async fn run_until(world: &mut World, death: Death) {
+async fn run_until(world: &mut World, death: DeathAfter) {
     if world.case.transaction.is_pessimistic {
         assert_eq!(call!(world, kv_pessimistic_lock, lock_request(START, BOTH)).errors, []);
     }
     for keys in groups(world.case.transaction) {
         assert_eq!(call!(world, kv_prewrite, prewrite_request(world, keys)).errors, []);
-        if death == Death::AfterFirstPrewrite {
+        if death == DeathAfter::FirstPrewrite {
             return;
         }
     }
-    if death == Death::AfterPrimaryCommit {
+    if death == DeathAfter::PrimaryCommit {
         let request = commit_request(START, world.timestamp(), &[PRIMARY]);
         assert_eq!(call!(world, kv_commit, request).error, None);
     }
