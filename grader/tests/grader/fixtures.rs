@@ -219,5 +219,5 @@ fn a_folder_that_is_not_a_submission_is_refused() {
         .complains("is not a submission");
     ours.grade(&["--judge", "--submission", "/no/such/folder"])
         .ends(2)
-        .complains("is not a submission");
+        .complains("there is no folder /no/such/folder");
 }
