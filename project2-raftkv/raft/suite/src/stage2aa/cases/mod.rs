@@ -74,6 +74,12 @@ fn twice_and_in_pairs(starts: &[Case], messages: &[Message]) -> Vec<Case> {
     cases
 }
 
+/// Returns true if the case needs the hole that handles a voter's answer.
+fn has_an_answer(case: &Case) -> bool {
+    let is_answer = |m: &Message| m.msg_type() == MessageType::MsgRequestVoteResponse;
+    case.steps.iter().any(|step| matches!(step, Step::Arrives(m) if is_answer(m) && m.term >= TERM))
+}
+
 // graded: 2AA after 2AA.follow, chapter-2aa.md#votes, since 0.1.18
 /// A follower keeps the contracts of its holes for every small pair of messages.
 ///
@@ -83,6 +89,7 @@ fn twice_and_in_pairs(starts: &[Case], messages: &[Message]) -> Vec<Case> {
 /// Hint: the failure names the hole and the sentence. Follow its last call through your code.
 fn every_small_message_to_a_follower_keeps_the_contracts(run: &mut World) -> Outcome {
     let mut cases = twice_and_in_pairs(&followers(), &messages());
+    cases.retain(|case| !has_an_answer(case));
     for setup in nodes(3, TERM).into_iter().chain([Setup::new(1, 3).term(TERM).log(&[1, 2, 2])]) {
         let last = setup.image.last().0;
         for term in [TERM, TERM + 1] {
@@ -120,6 +127,8 @@ fn every_small_election_keeps_the_contracts(run: &mut World) -> Outcome {
             }
         }
     }
+
+    cases.extend(twice_and_in_pairs(&followers(), &messages()).into_iter().filter(has_an_answer));
 
     let candidates = nodes(3, TERM - 1).map(campaigned);
     let leaders = candidates.clone().map(|candidate| candidate.then([Step::Answers(2)]));
