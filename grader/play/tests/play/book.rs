@@ -423,6 +423,7 @@ fn build_beside_a_site(change: impl Fn(&Path, &mut Command)) -> (Option<i32>, St
     use std::os::unix::fs::PermissionsExt as _;
 
     const MDBOOK: &str = r#"#!/bin/sh
+        if [ "$1" = --version ]; then echo mdbook v0.5.2; exit; fi
         book=${MDBOOK_BUILD__BUILD_DIR:-$2/book}
         if [ "$3" = --dest-dir ]; then book=$4; fi
         mkdir -p "$book" && rm -f "$book"/*.* && echo book > "$book/index.html"
