@@ -52,6 +52,8 @@ fn follow(page: &mut Page, puzzle: &str, title: &str, moves: &[String]) {
     page.click(".hints");
     let place = if title == "Second hint" { 2 } else { 3 };
     page.click(&format!(".choices > :nth-child({place})"));
+    // The hint makes the board smaller. The next frame draws it again, which closes any menu.
+    page.0.eval("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))");
     for line in moves {
         match line.as_str() {
             "start again" => page.click(".hint .again"),
