@@ -29,6 +29,7 @@
 //! - [`world`]: the loop that drives stores, network, disks, clocks and clients.
 //! - [`scenario`]: a random test in ten lines. [`shrink`] shortens its failing plan.
 //! - [`monitors`]: check the properties of Raft after every event.
+//! - [`contract`]: the sentences of a hole's contract, as checks of one call.
 //! - [`history`] and [`linear`]: the results that clients got, and whether a single copy of the
 //!   data explains them. [`isolation`] does the same for transactions.
 //! - [`play`]: runs that a person drives by hand, as scripts.
@@ -49,6 +50,7 @@
 //! FoundationDB's. TigerBeetle's VOPR and `turmoil` use it, too.
 
 pub mod cluster;
+pub mod contract;
 pub mod history;
 pub mod isolation;
 pub mod linear;

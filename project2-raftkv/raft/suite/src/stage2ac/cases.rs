@@ -25,67 +25,63 @@ fn promised(ready: &Ready) -> (u64, u64) {
 }
 
 const CHECKS: [Check; 6] = [
-    Check {
-        hole: "2AC.ready",
-        sentence: "`must_sync` is set exactly if the Ready has entries, a snapshot, a new term or a \
-                   new vote.",
-        holds: |history| {
+    Check::new(
+        "2AC.ready",
+        "`must_sync` is set exactly if the Ready has entries, a snapshot, a new term or a \
+         new vote.",
+        |history| {
             all_readys(history, |ready| {
                 let is_new = promised(ready) != (ready.written.term, ready.written.vote);
                 Some(ready.taken.must_sync == (is_new || !ready.taken.entries.is_empty()))
             })
         },
-    },
-    Check {
-        hole: "2AC.ready",
-        sentence: "The soft and the hard state are present only if they differ from those of the \
-                   Ready that was advanced last.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AC.ready",
+        "The soft and the hard state are present only if they differ from those of the \
+         Ready that was advanced last.",
+        |history| {
             all_readys(history, |ready| ready.taken.hard_state.map(|hard| hard != ready.written))
         },
-    },
-    Check {
-        hole: "2AC.ready",
-        sentence: "No message leaves while a crash could undo the node's term or vote.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AC.ready",
+        "No message leaves while a crash could undo the node's term or vote.",
+        |history| {
             all_readys(history, |ready| {
                 let could_undo = promised(ready) != (ready.durable.term, ready.durable.vote);
                 could_undo.then_some(ready.taken.messages.is_empty())
             })
         },
-    },
-    Check {
-        hole: "2AC.ready",
-        sentence: "No later Ready repeats its contents.",
-        holds: |history| {
-            let first = history.last().readys.first()?;
-            let is_new = |entry| !history.last().before.written.contains(entry);
-            // Without a Ready in between, an entry may have been replaced and brought back.
-            let is_plain = history.earlier().last().is_none_or(|call| call.has_ready);
-            is_plain.then(|| first.taken.entries.iter().all(is_new))
-        },
-    },
-    Check {
-        hole: "2AC.has_ready",
-        sentence: "A driver sleeps while this is false, and loops while it is true. So each kind of \
-                   content in a `Ready` counts by itself.",
-        holds: |history| {
+    ),
+    Check::new("2AC.ready", "No later Ready repeats its contents.", |history| {
+        let first = history.last().readys.first()?;
+        let is_new = |entry| !history.last().before.written.contains(entry);
+        // Without a Ready in between, an entry may have been replaced and brought back.
+        let is_plain = history.earlier().last().is_none_or(|call| call.has_ready);
+        is_plain.then(|| first.taken.entries.iter().all(is_new))
+    }),
+    Check::new(
+        "2AC.has_ready",
+        "A driver sleeps while this is false, and loops while it is true. So each kind of \
+         content in a `Ready` counts by itself.",
+        |history| {
             let after = &Some(history.last()).filter(|call| call.has_ready)?.after;
             let (status, hard) = (&after.status, after.written_hard);
             let has_state = (hard.term, hard.vote) == (status.term, status.vote);
             Some(has_state && hard.commit == status.committed && after.written == after.log.entries)
         },
-    },
-    Check {
-        hole: "2AC.on_persist",
-        sentence: "Their terms, votes, snapshots and entries now count as durable. ... Each committed \
-                   and durable entry is handed out once.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AC.on_persist",
+        "Their terms, votes, snapshots and entries now count as durable. ... Each committed \
+         and durable entry is handed out once.",
+        |history| {
             let call = history.last();
             let is_settled = call.has_ready && !call.after.is_writing;
             is_settled.then_some(call.after.handed_out == call.after.status.committed)
         },
-    },
+    ),
 ];
 
 /// Returns the cases of a node that does not lead. n2 leads term 2, and n3 term 3.

@@ -1,4 +1,4 @@
-//! What a check sees: the calls of one case.
+//! The calls of one case, as a check sees them.
 
 use proto::eraftpb::{Entry, HardState, Message, MessageType};
 

@@ -1,14 +1,9 @@
-//! Checks the sentences of a contract on every small case.
-//!
-//! An example finds the mistakes that its author has thought of. Those that remain need two
-//! conditions at once, such as a single voter that has also restarted. People miss such pairs, but a
-//! loop does not.
+//! Checks the contracts of a Raft node on every small case; see [`sim::contract`].
 //!
 //! - A [`Case`] is a node's state at its start, and a few [`Step`]s. A stage lists the things that a
 //!   hole's result depends on, and goes through their combinations.
 //! - Each step causes one or more [`Call`]s: an input, the state before and after it, and the effects.
-//! - A [`Check`] is one sentence of a contract. It sees each call, with the calls before it. Where the
-//!   contract leaves a choice, a check accepts every choice.
+//! - A [`Check`] is one sentence of a contract. It sees each call, with the calls before it.
 //!
 //! [`check_all`] begins with the shortest cases, so the first failure is a simplest one. All cases of
 //! a test share one subject, because in a class each launch starts a sandbox.
@@ -17,21 +12,16 @@ mod call;
 mod trial;
 
 use proto::eraftpb::Message;
-use sim::failure::{Failure, Outcome};
+use sim::contract::Checks;
+use sim::failure::Outcome;
 
 pub(crate) use call::{Call, Event, History, Ready, State};
 
 use crate::harness::world::{Lab, Setup, World};
 use trial::Trial;
 
-/// One sentence of a hole's contract.
-#[derive(Clone, Copy)]
-pub(crate) struct Check {
-    pub(crate) hole: &'static str,
-    pub(crate) sentence: &'static str,
-    /// Returns whether the last call keeps the sentence, or `None` if it says nothing about that call.
-    pub(crate) holds: fn(&History) -> Option<bool>,
-}
+/// One sentence of a contract. It judges the last call of a history.
+pub(crate) type Check = sim::contract::Check<History>;
 
 /// Something that happens to the node. Its Readys are then taken, but their writes are not durable
 /// before a `Sync`.
@@ -114,41 +104,15 @@ pub(crate) fn pairs_and_triples(starts: &[Case], steps: &[Step], copies: usize) 
 pub(crate) fn check_all(run: &mut World, checks: &[Check], mut cases: Vec<Case>) -> Outcome {
     cases.sort_by_key(Case::size);
     let lab = Lab::new(run);
-    let mut has_applied = vec![false; checks.len()];
+    let mut checks = Checks::new(checks);
     let mut subject = None;
     for case in &cases {
         let node = lab.next_case(subject.take(), case.setup.clone())?;
         let mut trial = Trial::new(node, case)?;
-        let mut judge = |history: &History| {
-            for (check, has_applied) in checks.iter().zip(&mut has_applied) {
-                match (check.holds)(history) {
-                    Some(false) => return Err(check.failure(history.last())),
-                    Some(true) => *has_applied = true,
-                    None => {}
-                }
-            }
-            Ok(())
-        };
+        let mut judge = |history: &History| checks.judge(history, || history.last().show_result());
         let result = case.steps.iter().try_for_each(|step| trial.take(step, &mut judge));
         result.inspect_err(|_| lab.call_failed(trial.describe()))?;
         subject = Some(trial.into_node());
     }
-    match checks.iter().zip(has_applied).find(|(_, has_applied)| !has_applied) {
-        Some((check, _)) => Err(Failure::broke(
-            format!("no case has reached this sentence of `{}`", check.hole),
-            format!("the contract says: \"{}\"", check.sentence),
-            format!("in {} cases, the node never got into that situation", cases.len()),
-        )),
-        None => Ok(()),
-    }
-}
-
-impl Check {
-    fn failure(&self, call: &Call) -> Failure {
-        Failure::broke(
-            format!("`{}` breaks its contract in the last call of the case below", self.hole),
-            format!("the contract says: \"{}\"", self.sentence),
-            format!("after that call: {}", call.show_result()),
-        )
-    }
+    checks.finish(cases.len())
 }

@@ -37,11 +37,11 @@ fn asked(history: &History) -> Option<(&Message, u64, u64)> {
 }
 
 pub(super) const FOLLOWING: [Check; 9] = [
-    Check {
-        hole: "2AA.meet_term",
-        sentence: "`m.term` is larger: the node adopts that term. If only the leader of a term can \
-                   send this kind of message, the node follows the sender as well.",
-        holds: |history| {
+    Check::new(
+        "2AA.meet_term",
+        "`m.term` is larger: the node adopts that term. If only the leader of a term can \
+         send this kind of message, the node follows the sender as well.",
+        |history| {
             let (call, message) = arrived(history)?;
             let is_from_leader = message.msg_type() == MessageType::MsgHeartbeat;
             let leader = if is_from_leader { message.from } else { 0 };
@@ -49,12 +49,12 @@ pub(super) const FOLLOWING: [Check; 9] = [
             let adopts = after.term == message.term && after.role == Role::Follower;
             (message.term > call.before.status.term).then_some(adopts && after.leader == leader)
         },
-    },
-    Check {
-        hole: "2AA.meet_term",
-        sentence: "`m.term` is smaller: the sender is behind. Requests are answered, so that it \
-                   learns this node's term. Votes are refused. The other kinds are ignored.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AA.meet_term",
+        "`m.term` is smaller: the sender is behind. Requests are answered, so that it \
+         learns this node's term. Votes are refused. The other kinds are ignored.",
+        |history| {
             let (call, message) = arrived(history)?;
             let is_request = [MessageType::MsgHeartbeat, MessageType::MsgRequestVote]
                 .contains(&message.msg_type());
@@ -63,31 +63,23 @@ pub(super) const FOLLOWING: [Check; 9] = [
             let is_unchanged = call.after.status == call.before.status;
             (message.term < term).then_some(is_unchanged && only_answers && !grants_vote(call))
         },
-    },
-    Check {
-        hole: "2AA.become_follower",
-        sentence: "The vote is cleared only if the term changes.",
-        holds: |history| {
-            let call = arrived(history).map(|(call, _)| call).filter(|call| !grants_vote(call))?;
-            let (before, after) = (&call.before.status, &call.after.status);
-            Some(after.vote == if after.term == before.term { before.vote } else { 0 })
-        },
-    },
-    Check {
-        hole: "2AA.request_vote",
-        sentence: "Sends exactly one answer.",
-        holds: |history| {
-            let (request, ..) = asked(history)?;
-            let answers = history.last().sent_to(request.from, MessageType::MsgRequestVoteResponse);
-            Some(matches!(answers[..], [answer] if answer.term == request.term))
-        },
-    },
-    Check {
-        hole: "2AA.request_vote",
-        sentence: "One candidate per term gets the vote, and only if its log is up to date. It may \
-                   ask twice, because an answer can be lost. A node that knows the leader of this \
-                   term grants no new vote in it.",
-        holds: |history| {
+    ),
+    Check::new("2AA.become_follower", "The vote is cleared only if the term changes.", |history| {
+        let call = arrived(history).map(|(call, _)| call).filter(|call| !grants_vote(call))?;
+        let (before, after) = (&call.before.status, &call.after.status);
+        Some(after.vote == if after.term == before.term { before.vote } else { 0 })
+    }),
+    Check::new("2AA.request_vote", "Sends exactly one answer.", |history| {
+        let (request, ..) = asked(history)?;
+        let answers = history.last().sent_to(request.from, MessageType::MsgRequestVoteResponse);
+        Some(matches!(answers[..], [answer] if answer.term == request.term))
+    }),
+    Check::new(
+        "2AA.request_vote",
+        "One candidate per term gets the vote, and only if its log is up to date. It may \
+         ask twice, because an answer can be lost. A node that knows the leader of this \
+         term grants no new vote in it.",
+        |history| {
             let (request, vote, leader) = asked(history)?;
             let status = &history.last().before.status;
             let is_free = vote == request.from || (vote == 0 && leader == 0);
@@ -95,43 +87,35 @@ pub(super) const FOLLOWING: [Check; 9] = [
                 (request.log_term, request.index) >= (status.last_term, status.last_index);
             Some(grants_vote(history.last()) == (is_free && is_up_to_date))
         },
-    },
-    Check {
-        hole: "2AA.request_vote",
-        sentence: "One candidate per term gets the vote.",
-        holds: |history| {
-            let (request, ..) = asked(history)?;
-            grants_vote(history.last()).then_some(history.last().after.status.vote == request.from)
-        },
-    },
-    Check {
-        hole: "2AA.follow",
-        sentence: "A follower stores the leader. A `Candidate` or `PreCandidate` becomes a follower \
-                   of that leader.",
-        holds: |history| {
+    ),
+    Check::new("2AA.request_vote", "One candidate per term gets the vote.", |history| {
+        let (request, ..) = asked(history)?;
+        grants_vote(history.last()).then_some(history.last().after.status.vote == request.from)
+    }),
+    Check::new(
+        "2AA.follow",
+        "A follower stores the leader. A `Candidate` or `PreCandidate` becomes a follower \
+         of that leader.",
+        |history| {
             let heartbeat = current(history.last(), MessageType::MsgHeartbeat)?;
             let after = &history.last().after.status;
             Some(after.role == Role::Follower && after.leader == heartbeat.from)
         },
-    },
-    Check {
-        hole: "2AA.follow",
-        sentence: "Answers a heartbeat of this term's leader.",
-        holds: |history| {
-            let heartbeat = current(history.last(), MessageType::MsgHeartbeat)?;
-            let answers = history.last().sent_to(heartbeat.from, MessageType::MsgHeartbeatResponse);
-            Some(matches!(answers[..], [answer] if answer.term == heartbeat.term))
-        },
-    },
-    Check {
-        hole: "2AA.follow",
-        sentence: "The commit index rises to the heartbeat's, and never falls.",
-        holds: |history| {
+    ),
+    Check::new("2AA.follow", "Answers a heartbeat of this term's leader.", |history| {
+        let heartbeat = current(history.last(), MessageType::MsgHeartbeat)?;
+        let answers = history.last().sent_to(heartbeat.from, MessageType::MsgHeartbeatResponse);
+        Some(matches!(answers[..], [answer] if answer.term == heartbeat.term))
+    }),
+    Check::new(
+        "2AA.follow",
+        "The commit index rises to the heartbeat's, and never falls.",
+        |history| {
             let Call { before, after, .. } = history.last();
             let heartbeat = current(history.last(), MessageType::MsgHeartbeat)?;
             Some(after.status.committed == heartbeat.commit.max(before.status.committed))
         },
-    },
+    ),
 ];
 
 /// Returns true if the node has begun a campaign in this call.
@@ -184,11 +168,11 @@ fn sends_heartbeat(call: &Call) -> bool {
 }
 
 pub(super) const ELECTING: [Check; 9] = [
-    Check {
-        hole: "2AA.campaign",
-        sentence: "Becomes a candidate, votes for itself, and asks all other voters. The node \
-                   becomes the leader at once, and sends no requests, if it needs no other vote.",
-        holds: |history| {
+    Check::new(
+        "2AA.campaign",
+        "Becomes a candidate, votes for itself, and asks all other voters. The node \
+         becomes the leader at once, and sends no requests, if it needs no other vote.",
+        |history| {
             let call = Some(history.last()).filter(|call| campaigns(call))?;
             let (after, voters) = (&call.after.status, &call.before.log.conf.voters);
             let role = if voters.len() == 1 { Role::Leader } else { Role::Candidate };
@@ -197,13 +181,13 @@ pub(super) const ELECTING: [Check; 9] = [
                 is_next && after.role == role && reaches(call, MessageType::MsgRequestVote, voters),
             )
         },
-    },
-    Check {
-        hole: "2AA.vote_response",
-        sentence: "Only a `Candidate` counts the answer. A candidate that has won becomes the \
-                   leader. A candidate that can no longer win becomes a follower without a leader, \
-                   in the same term.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AA.vote_response",
+        "Only a `Candidate` counts the answer. A candidate that has won becomes the \
+         leader. A candidate that can no longer win becomes a follower without a leader, \
+         in the same term.",
+        |history| {
             let call = history.last();
             let (before, after) = (&call.before.status, &call.after.status);
             call.arrived(MessageType::MsgRequestVoteResponse).filter(|m| m.term == before.term)?;
@@ -215,11 +199,11 @@ pub(super) const ELECTING: [Check; 9] = [
             };
             Some((after.role, after.leader) == expected && after.term == before.term)
         },
-    },
-    Check {
-        hole: "2AA.heartbeat",
-        sentence: "Sends a heartbeat to every other member. Learners are members, too.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AA.heartbeat",
+        "Sends a heartbeat to every other member. Learners are members, too.",
+        |history| {
             let call = history.last();
             let conf = &call.before.log.conf;
             let members = [&conf.voters[..], &conf.learners].concat();
@@ -227,11 +211,11 @@ pub(super) const ELECTING: [Check; 9] = [
             let beats = is_tick && call.before.leads() && sends_heartbeat(call);
             beats.then(|| reaches(call, MessageType::MsgHeartbeat, &members))
         },
-    },
-    Check {
-        hole: "2AA.tick",
-        sentence: "Handles a tick on a leader: sends heartbeats every `heartbeat_tick` ticks.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AA.tick",
+        "Handles a tick on a leader: sends heartbeats every `heartbeat_tick` ticks.",
+        |history| {
             let is_leaders_tick =
                 |call: &&Call| call.before.leads() && matches!(call.event, Event::Tick);
             let call = Some(history.last()).filter(is_leaders_tick)?;
@@ -241,11 +225,11 @@ pub(super) const ELECTING: [Check; 9] = [
             let is_due = ticks.is_multiple_of(history.config.heartbeat_tick);
             has_members.then(|| sends_heartbeat(call) == is_due)
         },
-    },
-    Check {
-        hole: "2AA.heartbeat",
-        sentence: "Its commit index is the smaller of `log.committed` and the member's `match_index`.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AA.heartbeat",
+        "Its commit index is the smaller of `log.committed` and the member's `match_index`.",
+        |history| {
             let Call { after, sent, .. } = history.last();
             let beats = sent.iter().filter(|sent| sent.msg_type() == MessageType::MsgHeartbeat);
             let is_right = |beat: &Message| {
@@ -254,34 +238,28 @@ pub(super) const ELECTING: [Check; 9] = [
             };
             beats.map(is_right).reduce(|all, next| all && next)
         },
-    },
-    Check {
-        hole: "2AA.request_vote",
-        sentence: "A granted vote restarts the election timer.",
-        holds: |history| waits_after(history, grants_vote),
-    },
-    Check {
-        hole: "2AA.follow",
-        sentence: "A follower stores the leader and restarts its election timer.",
-        holds: |history| {
-            waits_after(history, |call| call.arrived(MessageType::MsgHeartbeat).is_some())
-        },
-    },
-    Check {
-        hole: "2AA.become_follower",
-        sentence: "The leader, both timers, the votes, `opening`, `uncommitted_size` and the \
-                   waiting reads are always cleared.",
-        holds: |history| {
-            waits_after(history, |call| call.after.status.role != call.before.status.role)
-        },
-    },
-    Check {
-        hole: "2AA.tick",
-        sentence: "Counts it, and campaigns when the election timeout is reached. ... A refusal \
-                   leaves the timer running.",
-        holds: |history| {
+    ),
+    Check::new("2AA.request_vote", "A granted vote restarts the election timer.", |history| {
+        waits_after(history, grants_vote)
+    }),
+    Check::new(
+        "2AA.follow",
+        "A follower stores the leader and restarts its election timer.",
+        |history| waits_after(history, |call| call.arrived(MessageType::MsgHeartbeat).is_some()),
+    ),
+    Check::new(
+        "2AA.become_follower",
+        "The leader, both timers, the votes, `opening`, `uncommitted_size` and the \
+         waiting reads are always cleared.",
+        |history| waits_after(history, |call| call.after.status.role != call.before.status.role),
+    ),
+    Check::new(
+        "2AA.tick",
+        "Counts it, and campaigns when the election timeout is reached. ... A refusal \
+         leaves the timer running.",
+        |history| {
             let (_, ticks) = timer(history)?;
             (ticks >= 2 * history.config.election_tick - 1).then(|| campaigns(history.last()))
         },
-    },
+    ),
 ];

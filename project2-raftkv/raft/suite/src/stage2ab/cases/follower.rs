@@ -197,115 +197,112 @@ fn brings_news(call: &Call, append: &Message) -> bool {
     append.entries.iter().any(|entry| call.before.log.term(entry.index) != Some(entry.term))
 }
 
-const ONE_ANSWER: Check = Check {
-    hole: "2AB.handle_append",
-    sentence: "Sends exactly one MsgAppendResponse.",
-    holds: |history| {
+const ONE_ANSWER: Check =
+    Check::new("2AB.handle_append", "Sends exactly one MsgAppendResponse.", |history| {
         let (call, append) = handled(history)?;
         let unanswered = history.earlier().iter().rev().take_while(|call| !call.has_ready);
         let copies = unanswered.filter(|call| call.arrived(MessageType::MsgAppend) == Some(append));
         Some(call.sent_to(append.from, MessageType::MsgAppendResponse).len() == 1 + copies.count())
-    },
-};
+    });
 
 const ACCEPTING: [Check; 7] = [
     ONE_ANSWER,
-    Check {
-        hole: "2AB.handle_append",
-        sentence: "An append whose base is before the commit index is late, and its base may be \
-                   compacted. It changes nothing, and is acknowledged with the commit index.",
-        holds: |history| {
+    Check::new(
+        "2AB.handle_append",
+        "An append whose base is before the commit index is late, and its base may be \
+         compacted. It changes nothing, and is acknowledged with the commit index.",
+        |history| {
             let (call, append) = late(history)?;
             let commit = call.before.status.committed;
             let names_commit = answers(call, append, |m| !m.reject && m.index == commit)?;
             Some(names_commit && changes_nothing(call))
         },
-    },
-    Check {
-        hole: "2AB.handle_append",
-        sentence: "An acknowledgement promises that both logs agree up to its `index`: the end of \
-                   the append.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.handle_append",
+        "An acknowledgement promises that both logs agree up to its `index`: the end of \
+         the append.",
+        |history| {
             let (call, append) = with_base(history, true)?;
             answers(call, append, |answer| !answer.reject && answer.index == end_of(append))
         },
-    },
-    Check {
-        hole: "2AB.maybe_append",
-        sentence: "The log has the message's entries. A conflicting entry is gone, with all after it.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.maybe_append",
+        "The log has the message's entries. A conflicting entry is gone, with all after it.",
+        |history| {
             let (call, append) = with_base(history, true)?;
             let log = &call.after.log;
             let has_all = append.entries.iter().all(|entry| log.entry(entry.index) == Some(entry));
             brings_news(call, append).then(|| has_all && log.last().0 == end_of(append))
         },
-    },
-    Check {
-        hole: "2AB.maybe_append",
-        sentence: "No other entry is removed: messages arrive late and twice, and the leader has \
-                   counted the acknowledged entries.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.maybe_append",
+        "No other entry is removed: messages arrive late and twice, and the leader has \
+         counted the acknowledged entries.",
+        |history| {
             let (call, append) = with_base(history, true)?;
             let kept_up_to = if brings_news(call, append) { append.index } else { u64::MAX };
             let mut kept = call.before.log.entries.iter().filter(|entry| entry.index <= kept_up_to);
             Some(kept.all(|entry| call.after.log.entry(entry.index) == Some(entry)))
         },
-    },
-    Check {
-        hole: "2AB.maybe_append",
-        sentence: "Entries up to `commit` are committed, as far as this message proves that the \
-                   logs agree.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.maybe_append",
+        "Entries up to `commit` are committed, as far as this message proves that the \
+         logs agree.",
+        |history| {
             let (call, append) = with_base(history, true)?;
             let proved = append.commit.min(end_of(append));
             Some(call.after.status.committed == proved.max(call.before.status.committed))
         },
-    },
-    Check {
-        hole: "2AB.replace_after",
-        sentence: "Afterwards, this part holds exactly the entries that the storage lacks.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.replace_after",
+        "Afterwards, this part holds exactly the entries that the storage lacks.",
+        |history| {
             let after = &handled(history)?.0.after;
             let reported = (after.status.last_index, after.status.last_term);
             Some(after.written == after.log.entries && reported == after.log.last())
         },
-    },
+    ),
 ];
 
-const PERSISTING: [Check; 1] = [Check {
-    hole: "2AB.maybe_persist",
-    sentence: "`persisted` promises that a restart finds this log's entries up to there. It rises \
-               to `index` if that is true now.",
+const PERSISTING: [Check; 1] = [Check::new(
+    "2AB.maybe_persist",
+    "`persisted` promises that a restart finds this log's entries up to there. It rises \
+     to `index` if that is true now.",
     // An entry is handed out as soon as it is committed and counts as persisted. `Discipline` checks
     // that none is handed out earlier.
-    holds: |history| {
+    |history| {
         let call = history.last();
         let Event::Sync { last: Some((index, term)) } = call.event else { return None };
         let due = index.min(call.after.status.committed);
         (call.after.log.term(index) == Some(term)).then_some(call.after.handed_out >= due)
     },
-}];
+)];
 
 const REFUSING: [Check; 4] = [
     ONE_ANSWER,
-    Check {
-        hole: "2AB.maybe_append",
-        sentence: "If this log lacks the base, changes nothing and returns `None`.",
-        holds: |history| with_base(history, false).map(|(call, _)| changes_nothing(call)),
-    },
-    Check {
-        hole: "2AB.handle_append",
-        sentence: "A refusal has `reject`, and the refused base in `index`.",
-        holds: |history| {
+    Check::new(
+        "2AB.maybe_append",
+        "If this log lacks the base, changes nothing and returns `None`.",
+        |history| with_base(history, false).map(|(call, _)| changes_nothing(call)),
+    ),
+    Check::new(
+        "2AB.handle_append",
+        "A refusal has `reject`, and the refused base in `index`.",
+        |history| {
             let (call, append) = with_base(history, false)?;
             answers(call, append, |answer| answer.reject && answer.index == append.index)
         },
-    },
-    Check {
-        hole: "2AB.find_conflict_by_term",
-        sentence: "Returns the index and the term of the last entry at or before `index` whose term \
-                   is at most `term`.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.find_conflict_by_term",
+        "Returns the index and the term of the last entry at or before `index` whose term \
+         is at most `term`.",
+        |history| {
             let (call, append) = with_base(history, false)?;
             let log = &call.before.log;
             let last_up_to = |index| {
@@ -316,7 +313,7 @@ const REFUSING: [Check; 4] = [
             let choices = [last_up_to(append.index), last_up_to(append.index - 1)];
             answers(call, append, |m| choices.contains(&Some((m.reject_hint, m.log_term))))
         },
-    },
+    ),
 ];
 
 const ALL_TAILS: [Tail; 4] = [Tail::Durable, Tail::BeingWritten, Tail::InMemory, Tail::Divided];

@@ -79,36 +79,36 @@ fn appends_one(call: &Call, data: &[u8]) -> bool {
     earlier == call.before.log.entries && last.term == call.after.status.term && last.data == data
 }
 
-const NAMES_ITS_BASE: Check = Check {
-    hole: "2AB.send_append",
-    sentence: "It names its base in `index` and `log_term`, and carries the commit index.",
-    holds: |history| {
+const NAMES_ITS_BASE: Check = Check::new(
+    "2AB.send_append",
+    "It names its base in `index` and `log_term`, and carries the commit index.",
+    |history| {
         all_appends(history, |call, append| {
             let commits = call.before.status.committed..=call.after.status.committed;
             call.after.log.term(append.index) == Some(append.log_term)
                 && commits.contains(&append.commit)
         })
     },
-};
+);
 
-const HAS_THE_ENTRIES: Check = Check {
-    hole: "2AB.send_append",
-    sentence: "The append has the entries from `next_index` on, within `Config::max_size_per_msg`. \
-               It is empty if the member only needs the commit index.",
-    holds: |history| {
+const HAS_THE_ENTRIES: Check = Check::new(
+    "2AB.send_append",
+    "The append has the entries from `next_index` on, within `Config::max_size_per_msg`. \
+     It is empty if the member only needs the commit index.",
+    |history| {
         let most = if history.config.max_size_per_msg == 0 { 1 } else { usize::MAX };
         all_appends(history, |call, append| {
             let later = call.after.log.entries.iter().filter(|entry| entry.index > append.index);
             later.take(most).eq(&append.entries)
         })
     },
-};
+);
 
-const COMMITS_BY_QUORUM: Check = Check {
-    hole: "2AB.maybe_commit",
-    sentence: "Commits all entries up to the last one *of this leader's term* that a quorum has \
-               (paper, 5.4.2). The commit index never falls.",
-    holds: |history| {
+const COMMITS_BY_QUORUM: Check = Check::new(
+    "2AB.maybe_commit",
+    "Commits all entries up to the last one *of this leader's term* that a quorum has \
+     (paper, 5.4.2). The commit index never falls.",
+    |history| {
         let Call { before, after, .. } = Some(history.last()).filter(|call| call.after.leads())?;
         let copy = |id| if id == 1 { after.durable } else { acknowledged(&history.calls, id) };
         let is_committed = |index: &u64| {
@@ -118,22 +118,22 @@ const COMMITS_BY_QUORUM: Check = Check {
         let last = (1..=after.status.last_index).rfind(is_committed);
         Some(after.status.committed == last.unwrap_or(before.status.committed))
     },
-};
+);
 
 const REPLICATING: [Check; 11] = [
-    Check {
-        hole: "2AB.open_term",
-        sentence: "Writes the first entry of this leader's term, which is empty. A term gets only one.",
-        holds: |history| match history.last() {
+    Check::new(
+        "2AB.open_term",
+        "Writes the first entry of this leader's term, which is empty. A term gets only one.",
+        |history| match history.last() {
             call if !call.before.leads() => call.after.leads().then(|| appends_one(call, b"")),
             Call { event: Event::Proposal(_), .. } => None,
             call => Some(call.after.log == call.before.log),
         },
-    },
-    Check {
-        hole: "2AB.propose",
-        sentence: "Appends proposals to this leader's log: all of them or none.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.propose",
+        "Appends proposals to this leader's log: all of them or none.",
+        |history| {
             let call = leading(history)?;
             let Event::Proposal(data) = &call.event else { return None };
             Some(match call.refusal {
@@ -141,12 +141,12 @@ const REPLICATING: [Check; 11] = [
                 Some(_) => call.after.log == call.before.log,
             })
         },
-    },
-    Check {
-        hole: "2AB.propose",
-        sentence: "`ProposalDropped` if more than `Config::max_uncommitted_size` bytes would be \
-                   waiting, unless none are waiting yet or the proposals have none.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.propose",
+        "`ProposalDropped` if more than `Config::max_uncommitted_size` bytes would be \
+         waiting, unless none are waiting yet or the proposals have none.",
+        |history| {
             let Call { before, event, refusal, .. } = leading(history)?;
             let Event::Proposal(data) = event else { return None };
             let own = before.log.entries.iter().filter(|entry| entry.term == before.status.term);
@@ -155,55 +155,51 @@ const REPLICATING: [Check; 11] = [
             let is_over = (waiting + data.len()) as u64 > history.config.max_uncommitted_size;
             Some(refusal.is_some() == (is_over && waiting > 0 && !data.is_empty()))
         },
-    },
+    ),
     NAMES_ITS_BASE,
     HAS_THE_ENTRIES,
-    Check {
-        hole: "2AB.send_append",
-        sentence: "Sends one append to a member, if it needs one and is not paused.",
-        holds: |history| {
+    Check::new(
+        "2AB.send_append",
+        "Sends one append to a member, if it needs one and is not paused.",
+        |history| {
             let last_index = leading(history)?.after.status.last_index;
             let has_all = |member| sent_up_to(&history.calls, member) == last_index;
             streaming(history).map(has_all).reduce(|all, next| all && next)
         },
-    },
-    Check {
-        hole: "2AB.accepted",
-        sentence: "Records that the member has accepted an append that ended at `index`. Answers \
-                   may arrive late, twice and in any order.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.accepted",
+        "Records that the member has accepted an append that ended at `index`. Answers \
+         may arrive late, twice and in any order.",
+        |history| {
             let (call, answer) = answered(history, false)?;
             let (matched, next) = call.after.progress(answer.from)?;
             Some(matched == acknowledged(&history.calls, answer.from) && matched < next)
         },
-    },
-    Check {
-        hole: "2AB.accepted",
-        sentence: "A member in `Probe` gets a stream of appends from now on.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.accepted",
+        "A member in `Probe` gets a stream of appends from now on.",
+        |history| {
             let (call, answer) = answered(history, false)?;
             let (member, last_index) = (answer.from, call.after.status.last_index);
             let is_first = acknowledged(history.earlier(), member) == 0;
             let reached = sent_up_to(std::slice::from_ref(call), member).max(answer.index);
             is_first.then_some(reached == last_index)
         },
-    },
-    Check {
-        hole: "2AB.accepted",
-        sentence: "Entries that are on their way are not sent again.",
-        holds: |history| {
-            let (call, answer) = answered(history, false)?;
-            let member = streaming(history).find(|member| *member == answer.from)?;
-            let sent = sent_up_to(history.earlier(), member);
-            Some(appends_to(call, member).iter().all(|append| append.index >= sent))
-        },
-    },
+    ),
+    Check::new("2AB.accepted", "Entries that are on their way are not sent again.", |history| {
+        let (call, answer) = answered(history, false)?;
+        let member = streaming(history).find(|member| *member == answer.from)?;
+        let sent = sent_up_to(history.earlier(), member);
+        Some(appends_to(call, member).iter().all(|append| append.index >= sent))
+    }),
     COMMITS_BY_QUORUM,
-    Check {
-        hole: "2AB.maybe_commit",
-        sentence: "The members learn of a new commit index (`tell_commit`). Without one, they get \
-                   no message.",
-        holds: |history| {
+    Check::new(
+        "2AB.maybe_commit",
+        "The members learn of a new commit index (`tell_commit`). Without one, they get \
+         no message.",
+        |history| {
             let call = leading(history)?;
             let commit = call.after.status.committed;
             if commit == call.before.status.committed {
@@ -212,7 +208,7 @@ const REPLICATING: [Check; 11] = [
             let learns = |member| appends_to(call, member).iter().any(|sent| sent.commit == commit);
             streaming(history).map(learns).reduce(|all, next| all && next)
         },
-    },
+    ),
 ];
 
 /// Returns the last call and its refusal, if the member has acknowledged nothing, and so is in `Probe`.
@@ -230,11 +226,11 @@ const GOING_BACK: [Check; 6] = [
     NAMES_ITS_BASE,
     HAS_THE_ENTRIES,
     COMMITS_BY_QUORUM,
-    Check {
-        hole: "2AB.refused",
-        sentence: "The leader goes back (`maybe_decrease`) to the last of its entries that can be in both logs. A \
-                   probe leaves with the next Ready.",
-        holds: |history| {
+    Check::new(
+        "2AB.refused",
+        "The leader goes back (`maybe_decrease`) to the last of its entries that can be in both logs. A \
+         probe leaves with the next Ready.",
+        |history| {
             let (call, refusal) = refused_in_probe(history)?;
             let log = &call.before.log;
             let can_agree = |index: &u64| {
@@ -246,12 +242,12 @@ const GOING_BACK: [Check; 6] = [
             let goes_back = matches!(probes[..], [probe] if probe.index == base);
             refuses_latest(history, refusal).then_some(goes_back)
         },
-    },
-    Check {
-        hole: "2AB.refused",
-        sentence: "In `Replicate`, an append was lost, so the stream ends. A probe leaves with the \
-                   next Ready.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.refused",
+        "In `Replicate`, an append was lost, so the stream ends. A probe leaves with the \
+         next Ready.",
+        |history| {
             let (call, refusal) = answered(history, true)?;
             let matched = acknowledged(&history.calls, refusal.from);
             let bases = matched..refusal.index;
@@ -259,12 +255,12 @@ const GOING_BACK: [Check; 6] = [
             let goes_back = matches!(probes[..], [probe] if bases.contains(&probe.index));
             (streams(history.earlier(), refusal.from) && !bases.is_empty()).then_some(goes_back)
         },
-    },
-    Check {
-        hole: "2AB.refused",
-        sentence: "Late refusals change nothing, or each would start another series of probes. They \
-                   refuse an acknowledged base in `Replicate`, or an earlier probe in `Probe`.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.refused",
+        "Late refusals change nothing, or each would start another series of probes. They \
+         refuse an acknowledged base in `Replicate`, or an earlier probe in `Probe`.",
+        |history| {
             let (call, refusal) = answered(history, true)?;
             let member = refusal.from;
             let in_probe = refused_in_probe(history).is_some() && !refuses_latest(history, refusal);
@@ -272,7 +268,7 @@ const GOING_BACK: [Check; 6] = [
             let is_unchanged = call.after.progress(member) == call.before.progress(member);
             is_late.then_some(is_unchanged && call.sent.is_empty())
         },
-    },
+    ),
 ];
 
 /// Gives half of the cases the smallest appends, and a limit for uncommitted proposals.

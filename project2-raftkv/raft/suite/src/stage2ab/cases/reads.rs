@@ -68,55 +68,43 @@ fn all_requests(history: &History, rule: impl Fn(&Request) -> Option<bool>) -> O
 }
 
 const READING: [Check; 5] = [
-    Check {
-        hole: "2AB.read_index",
-        sentence: "`Error::ReadDropped` until an entry of this leader's term is committed.",
-        holds: |history| {
+    Check::new(
+        "2AB.read_index",
+        "`Error::ReadDropped` until an entry of this leader's term is committed.",
+        |history| {
             all_requests(history, |read| {
                 (!read.is_in_time()).then(|| read.answers(history).is_empty())
             })
         },
-    },
-    Check {
-        hole: "2AB.read_index",
-        sentence: "It is answered only when a quorum has confirmed this leader since then.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.read_index",
+        "It is answered only when a quorum has confirmed this leader since then.",
+        |history| {
             all_requests(history, |read| {
                 read.answers(history).first().map(|_| read.is_confirmed(history))
             })
         },
-    },
-    Check {
-        hole: "2AB.read_index",
-        sentence: "Handles a request for a read index, from this leader itself or from a \
-                   follower. ... A single voter needs no other node.",
-        holds: |history| {
+    ),
+    Check::new(
+        "2AB.read_index",
+        "Handles a request for a read index, from this leader itself or from a \
+         follower. ... A single voter needs no other node.",
+        |history| {
             all_requests(history, |read| {
                 let is_due = read.is_in_time() && read.is_confirmed(history);
                 is_due.then(|| read.answers(history).len() == 1)
             })
         },
-    },
-    Check {
-        hole: "2AB.read_index",
-        sentence: "The read index is the commit index at this call.",
-        holds: |history| {
-            all_requests(history, |read| {
-                read.answers(history)
-                    .first()
-                    .map(|&(_, index)| index == read.state.status.committed)
-            })
-        },
-    },
-    Check {
-        hole: "2AB.read_index",
-        sentence: "The answer goes to `from`.",
-        holds: |history| {
-            all_requests(history, |read| {
-                read.answers(history).first().map(|&(to, _)| to == read.from)
-            })
-        },
-    },
+    ),
+    Check::new("2AB.read_index", "The read index is the commit index at this call.", |history| {
+        all_requests(history, |read| {
+            read.answers(history).first().map(|&(_, index)| index == read.state.status.committed)
+        })
+    }),
+    Check::new("2AB.read_index", "The answer goes to `from`.", |history| {
+        all_requests(history, |read| read.answers(history).first().map(|&(to, _)| to == read.from))
+    }),
 ];
 
 // graded: 2AB after 2AB.read_index, chapter-2ab.md#reads, since 0.1.18
