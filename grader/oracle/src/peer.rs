@@ -6,7 +6,8 @@
 //!
 //! - No membership change before an entry of this term is applied, and none that removes the last
 //!   voter.
-//! - No transfer to a member that waits for a snapshot or may lack the last membership change.
+//! - No transfer to a node that has no vote, waits for a snapshot, or may lack the last membership
+//!   change.
 //!
 //! TiKV's peer refuses to remove the leader unless that is allowed explicitly. Here, a leader that
 //! should leave a group of two voters first transfers the leadership.
@@ -79,9 +80,16 @@ pub fn propose<S: Storage>(raw: &mut RawNode<S>, change: ConfChange) -> Result<(
             return Err(WhyNot::HandsOver(other));
         }
     }
-    // raft-rs marks a change as pending even if it then drops the proposal for its size.
+    append(raw, |raw| raw.propose_conf_change(Vec::new(), change))
+}
+
+/// Makes a proposal. raft-rs marks a change as pending even if it then drops it for its size.
+fn append<S: Storage>(
+    raw: &mut RawNode<S>,
+    propose: impl FnOnce(&mut RawNode<S>) -> raft::Result<()>,
+) -> Result<(), WhyNot> {
     let pending = raw.raft.pending_conf_index;
-    raw.propose_conf_change(Vec::new(), change).map_err(|error| {
+    propose(raw).map_err(|error| {
         raw.raft.pending_conf_index = pending;
         WhyNot::Raft(error)
     })
@@ -112,7 +120,7 @@ pub fn propose_v2<S: Storage>(raw: &mut RawNode<S>, change: &[u8]) -> Result<(),
             };
         }
     }
-    raw.propose_conf_change(Vec::new(), theirs).map_err(WhyNot::Raft)
+    append(raw, |raw| raw.propose_conf_change(Vec::new(), theirs))
 }
 
 /// Tells raft-rs that everything up to `index` is applied. raft-rs then leaves a joint
@@ -121,6 +129,10 @@ pub fn propose_v2<S: Storage>(raw: &mut RawNode<S>, change: &[u8]) -> Result<(),
 pub fn applied<S: Storage>(raw: &mut RawNode<S>, index: u64) {
     let (conf, pending) = (members_of(raw), raw.raft.pending_conf_index);
     let leads = raw.raft.state == StateRole::Leader;
+    // raft-rs would go on to hand over to a voter of the old half.
+    if raw.raft.lead_transferee.is_some_and(|id| !conf.voters.contains(&id)) {
+        raw.raft.abort_leader_transfer();
+    }
     if !leads || !conf.auto_leave || conf.voters.contains(&raw.raft.id) {
         raw.advance_apply_to(index);
         return;
@@ -161,14 +173,18 @@ fn hand_over<S: Storage>(raw: &mut RawNode<S>, to: impl IntoIterator<Item = u64>
 /// The reason why the transfer is refused.
 pub fn transfer<S: Storage>(raw: &mut RawNode<S>, to: u64) -> Result<(), WhyNot> {
     let raft = &raw.raft;
-    if raft.state == StateRole::Leader
-        && let Some(progress) = raft.prs().get(to)
-        && to != raft.id
-    {
+    if raft.state == StateRole::Leader && to != raft.id {
+        let is_voter = raft.prs().conf().voters().contains(to);
+        let Some(progress) = raft.prs().get(to).filter(|_| is_voter) else {
+            return Err(WhyNot::CannotLead(to, "it has no vote"));
+        };
         if progress.state == ProgressState::Snapshot {
             return Err(WhyNot::CannotLead(to, "a snapshot is on its way to it"));
         }
-        if progress.matched < raft.pending_conf_index {
+        // A new leader of raft-rs does not count its own first entry as a change.
+        let pending = raft.pending_conf_index;
+        let is_inherited = raft.raft_log.term(pending).is_ok_and(|term| term < raft.term);
+        if progress.matched < pending + u64::from(is_inherited) {
             return Err(WhyNot::CannotLead(to, "it may lack the last change of members"));
         }
     }

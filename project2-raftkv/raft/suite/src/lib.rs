@@ -6,7 +6,7 @@
 //! - [`harness::hooks`]: a second protocol, for options and calls that only `raftcore` has.
 //! - [`harness::world`]: the test environment: a node, scripted peers around it, a group on a
 //!   network that is controlled step by step, and a group under random faults.
-//! - `harness::cases`: the sentences of a contract as checks, and a loop over all small cases.
+//! - [`harness::cases`]: a loop that gives all small cases to the checks of a contract.
 //! - [`harness::monitor`]: the rules that hold across all nodes, checked after every event.
 //! - [`harness::notation`], [`harness::messages`], [`harness::members`]: helpers to print and to
 //!   build messages and groups.

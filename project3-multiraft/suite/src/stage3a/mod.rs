@@ -6,6 +6,7 @@
 
 mod apply;
 mod campaign;
+pub(crate) mod cases;
 mod catch_up;
 mod forwarded;
 mod give_up;
@@ -35,6 +36,7 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         leave::tests(),
         pending::tests(),
         under_way::tests(),
+        cases::tests(),
         storm::tests(),
     ]
     .into_iter()

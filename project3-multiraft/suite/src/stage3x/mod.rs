@@ -7,6 +7,7 @@
 
 mod apply;
 mod auto_leave;
+mod cases;
 mod enter;
 mod forwarded;
 pub(crate) mod hooks;
@@ -30,6 +31,7 @@ pub fn tests() -> Vec<Test<RaftNode>> {
         remove_leader::tests(),
         forwarded::tests(),
         auto_leave::tests(),
+        cases::tests(),
         storm::tests(),
     ]
     .into_iter()

@@ -2,7 +2,7 @@
 //!
 //! You can skip this folder. The graded tests are in the folders of the stages.
 
-pub(crate) mod cases;
+pub mod cases;
 pub mod counts;
 pub mod hooks;
 pub mod members;

@@ -1,33 +1,35 @@
 //! The calls of one case, as a check sees them.
 
-use proto::eraftpb::{Entry, HardState, Message, MessageType};
+use proto::eraftpb::{Entry, HardState, Message, MessageType, SnapshotMetadata};
 
-use crate::harness::notation;
+use crate::harness::members::Change;
 use crate::harness::protocol::{Config, Role, Status};
 use crate::harness::world::Taken;
 use crate::harness::world::disk::Image;
 
 /// The node between two calls.
 #[derive(Debug, Clone)]
-pub(crate) struct State {
-    pub(crate) status: Status,
+#[non_exhaustive]
+pub struct State {
+    pub status: Status,
     /// The log as the node reports it.
-    pub(crate) log: Image,
+    pub log: Image,
     /// The log on the disk after all unfinished writes.
-    pub(crate) written: Vec<Entry>,
+    pub written: Vec<Entry>,
     /// The hard state on the disk after all unfinished writes.
-    pub(crate) written_hard: HardState,
+    pub written_hard: HardState,
     /// True if a write of entries, a term or a vote is unfinished.
-    pub(crate) is_writing: bool,
+    pub is_writing: bool,
     /// The last index that is durable, whether or not the log still has that entry.
-    pub(crate) durable: u64,
+    pub durable: u64,
     /// The index of the last entry that was handed out to be applied.
-    pub(crate) handed_out: u64,
+    pub handed_out: u64,
 }
 
 /// The input of a call.
 #[derive(Debug, Clone)]
-pub(crate) enum Event {
+#[non_exhaustive]
+pub enum Event {
     /// A message arrives. If a peer answers with it, `asked_in` is the call that sent the request.
     Message {
         message: Box<Message>,
@@ -45,135 +47,134 @@ pub(crate) enum Event {
     Sync {
         last: Option<(u64, u64)>,
     },
+    /// The entries up to this index are applied, with their changes of members.
+    Applied(u64),
+    /// The storage drops the entries up to this index. Left out unless that is applied.
+    Compaction(u64),
+    /// The storage gets a snapshot up to this index. Left out unless that is applied.
+    NewSnapshot(u64),
+    /// The transport reports on a snapshot. Left out unless one is on its way.
+    Report {
+        to: u64,
+        has_arrived: bool,
+    },
+    /// A client proposes a change of members.
+    Change(Change),
+    /// The driver asks that this node become the leader. Left out if it votes only in the old half of
+    /// a joint configuration, because no contract says whether it can lead.
+    Transfer(u64),
 }
 
 /// A read that the node has answered.
 #[derive(Debug, Clone)]
-pub(crate) struct Released {
+#[non_exhaustive]
+pub struct Released {
     /// The node that gets the answer.
-    pub(crate) to: u64,
-    pub(crate) index: u64,
-    pub(crate) context: Vec<u8>,
+    pub to: u64,
+    pub index: u64,
+    pub context: Vec<u8>,
 }
 
 /// A Ready, and the hard states on the disk when it was taken.
 #[derive(Debug, Clone)]
-pub(crate) struct Ready {
-    pub(crate) taken: Taken,
-    pub(crate) written: HardState,
-    pub(crate) durable: HardState,
+#[non_exhaustive]
+pub struct Ready {
+    pub taken: Taken,
+    pub written: HardState,
+    pub durable: HardState,
 }
 
 /// An input, with the Readys that were taken right after it.
 #[derive(Debug, Clone)]
-pub(crate) struct Call {
-    pub(crate) before: State,
-    pub(crate) event: Event,
+#[non_exhaustive]
+pub struct Call {
+    pub before: State,
+    pub event: Event,
     /// The node's reason, if it has refused the input.
-    pub(crate) refusal: Option<String>,
+    pub refusal: Option<String>,
     /// False unless all Readys were taken and advanced. Some effects then appear in the next call.
-    pub(crate) has_ready: bool,
-    pub(crate) readys: Vec<Ready>,
+    pub has_ready: bool,
+    pub readys: Vec<Ready>,
     /// Their messages, whether or not they wait for the disk.
-    pub(crate) sent: Vec<Message>,
-    pub(crate) released: Vec<Released>,
-    pub(crate) after: State,
+    pub sent: Vec<Message>,
+    pub released: Vec<Released>,
+    pub after: State,
 }
 
 /// The calls of a case so far. A check judges the last one.
 #[derive(Debug)]
-pub(crate) struct History {
-    pub(crate) config: Config,
-    pub(crate) calls: Vec<Call>,
+#[non_exhaustive]
+pub struct History {
+    pub config: Config,
+    pub calls: Vec<Call>,
 }
 
 impl History {
-    pub(crate) fn last(&self) -> &Call {
+    /// Returns the call to be judged.
+    ///
+    /// # Panics
+    /// There has been no call yet.
+    pub fn last(&self) -> &Call {
         self.calls.last().expect("a check runs after a call")
     }
 
     /// Returns the calls before the last one.
-    pub(crate) fn earlier(&self) -> &[Call] {
+    pub fn earlier(&self) -> &[Call] {
         &self.calls[..self.calls.len() - 1]
     }
 }
 
+/// Returns the index of a snapshot that is still on its way to `member` after these calls.
+pub fn awaited_snapshot(calls: &[Call], member: u64) -> Option<u64> {
+    let mut awaited = None;
+    for call in calls {
+        let is_reported = matches!(call.event, Event::Report { to, .. } if to == member);
+        let matched = call.after.progress(member).map(|(matched, _)| matched);
+        if is_reported || !call.after.leads() || matched.is_none() || matched >= awaited {
+            awaited = None;
+        }
+        let sent = call.sent_to(member, MessageType::MsgSnapshot);
+        awaited = sent.last().map(|message| place_of(message).index).or(awaited);
+    }
+    awaited
+}
+
+/// Returns the last entry and the members of the snapshot in this message.
+pub(crate) fn place_of(message: &Message) -> SnapshotMetadata {
+    message.snapshot.as_ref().and_then(|snapshot| snapshot.metadata.clone()).unwrap_or_default()
+}
+
 impl State {
-    pub(crate) fn leads(&self) -> bool {
+    pub fn leads(&self) -> bool {
         self.status.role == Role::Leader
     }
 
     /// Returns a leader's match index and next index for a member.
-    pub(crate) fn progress(&self, member: u64) -> Option<(u64, u64)> {
+    pub fn progress(&self, member: u64) -> Option<(u64, u64)> {
         let found = self.status.progress.iter().find(|(id, ..)| *id == member);
         found.map(|&(_, matched, next)| (matched, next))
-    }
-
-    fn show(&self) -> String {
-        let mut parts = vec![notation::status(1, &self.status)];
-        parts.push(format!("log {}", show_log(&self.log)));
-        if self.written != self.log.entries {
-            parts.push(format!("written {}", notation::entries(&self.written)));
-        }
-        parts.push(format!("vote {}", notation::node(self.status.vote)));
-        parts.push(format!("handed out up to {}", self.handed_out));
-        for (id, matched, next) in self.status.progress.iter().filter(|_| self.leads()) {
-            parts.push(format!("n{id} match={matched} next={next}"));
-        }
-        parts.join(", ")
-    }
-}
-
-/// Formats a log, with the last entry of its snapshot if it has one.
-pub(super) fn show_log(log: &Image) -> String {
-    let entries = notation::entries(&log.entries);
-    match log.truncated {
-        (0, _) => entries,
-        (index, term) => format!("{entries} after {}", notation::at(index, term)),
-    }
-}
-
-impl Event {
-    pub(super) fn show(&self) -> String {
-        match self {
-            Event::Message { message, .. } => notation::message(message),
-            Event::Campaign => "n1 campaigns".into(),
-            Event::Tick => "a tick".into(),
-            Event::Proposal(data) => format!("a proposal of {} bytes", data.len()),
-            Event::Read { from, context } => format!("{} from n{from}", context.escape_ascii()),
-            Event::Sync { last: None } => "a write without entries becomes durable".into(),
-            Event::Sync { last: Some((index, term)) } => {
-                format!("the write up to {} becomes durable", notation::at(*index, *term))
-            }
-        }
     }
 }
 
 impl Call {
     /// Returns the message that has arrived, if it is of this kind.
-    pub(crate) fn arrived(&self, kind: MessageType) -> Option<&Message> {
+    pub fn arrived(&self, kind: MessageType) -> Option<&Message> {
         match &self.event {
             Event::Message { message, .. } if message.msg_type() == kind => Some(message),
             _ => None,
         }
     }
 
-    /// Returns the messages of one kind to one node.
-    pub(crate) fn sent_to(&self, to: u64, kind: MessageType) -> Vec<&Message> {
-        self.sent.iter().filter(|sent| sent.to == to && sent.msg_type() == kind).collect()
+    /// Returns the receivers of the messages of one kind, in ascending order.
+    pub fn receivers(&self, kind: MessageType) -> Vec<u64> {
+        let sent = self.sent.iter().filter(|sent| sent.msg_type() == kind);
+        let mut receivers: Vec<u64> = sent.map(|sent| sent.to).collect();
+        receivers.sort_unstable();
+        receivers
     }
 
-    /// Formats the effects and the state after the call.
-    pub(super) fn show_result(&self) -> String {
-        let mut parts = vec![self.after.show()];
-        parts.extend(self.refusal.iter().map(|why| format!("it answers: {why}")));
-        parts.extend(self.sent.iter().map(notation::message));
-        if self.sent.is_empty() {
-            parts.push("no message".into());
-        }
-        for Released { to, index, context } in &self.released {
-            parts.push(format!("{} is released to n{to} at {index}", context.escape_ascii()));
-        }
-        parts.join("; ")
+    /// Returns the messages of one kind to one node.
+    pub fn sent_to(&self, to: u64, kind: MessageType) -> Vec<&Message> {
+        self.sent.iter().filter(|sent| sent.to == to && sent.msg_type() == kind).collect()
     }
 }

@@ -9,24 +9,27 @@
 //! a test share one subject, because in a class each launch starts a sandbox.
 
 mod call;
+mod show;
 mod trial;
 
 use proto::eraftpb::Message;
 use sim::contract::Checks;
 use sim::failure::Outcome;
 
-pub(crate) use call::{Call, Event, History, Ready, State};
+pub(crate) use call::place_of;
+pub use call::{Call, Event, History, Ready, Released, State, awaited_snapshot};
 
 use crate::harness::world::{Lab, Setup, World};
 use trial::Trial;
 
 /// One sentence of a contract. It judges the last call of a history.
-pub(crate) type Check = sim::contract::Check<History>;
+pub type Check = sim::contract::Check<History>;
 
 /// Something that happens to the node. Its Readys are then taken, but their writes are not durable
 /// before a `Sync`.
 #[derive(Debug, Clone)]
-pub(crate) enum Step {
+#[non_exhaustive]
+pub enum Step {
     Arrives(Box<Message>),
     /// A message arrives, and no Ready is taken. So its entries are not in the storage yet.
     ArrivesUnwritten(Box<Message>),
@@ -48,39 +51,72 @@ pub(crate) enum Step {
     AnswersNewest(u64),
     /// This peer's oldest answer arrives again.
     Repeats(u64),
+    /// All entries that were handed out are applied.
+    Applies,
+    /// The next of these entries is applied.
+    AppliesOne,
+    /// The node gets an input that depends on nothing but the case.
+    Gets(Event),
+    /// Several steps, which count as one in [`pairs_and_triples`].
+    All(Vec<Step>),
+    /// Steps that only lead to the start of a case. A later failure shows this text instead of them.
+    Prelude(String, Vec<Step>),
+}
+
+impl Step {
+    /// Returns the step in which this message arrives.
+    pub fn arrives(message: Message) -> Step {
+        Step::Arrives(Box::new(message))
+    }
+
+    fn count(&self) -> usize {
+        match self {
+            Step::All(steps) | Step::Prelude(_, steps) => steps.iter().map(Step::count).sum(),
+            _ => 1,
+        }
+    }
 }
 
 /// A start of the node n1, and the steps that follow.
 #[derive(Debug, Clone)]
-pub(crate) struct Case {
-    pub(crate) setup: Setup,
+#[non_exhaustive]
+pub struct Case {
+    pub setup: Setup,
     /// The state whose log all peers have at the start.
-    pub(crate) peers: Setup,
-    pub(crate) steps: Vec<Step>,
+    pub peers: Setup,
+    pub steps: Vec<Step>,
 }
 
 impl Case {
     /// Creates a case whose peers have the node's log.
-    pub(crate) fn new(setup: Setup) -> Case {
+    pub fn new(setup: Setup) -> Case {
         Case { peers: setup.clone(), setup, steps: Vec::new() }
     }
 
     /// Returns this case with further steps.
-    pub(crate) fn then(&self, steps: impl IntoIterator<Item = Step>) -> Case {
+    #[must_use]
+    pub fn then(&self, steps: impl IntoIterator<Item = Step>) -> Case {
         let mut case = self.clone();
         case.steps.extend(steps);
         case
     }
 
+    /// Returns this case with peers that have the log of `peers`.
+    #[must_use]
+    pub fn with_peers(self, peers: Setup) -> Case {
+        Case { peers, ..self }
+    }
+
     fn size(&self) -> (usize, usize, u64) {
         let image = &self.setup.image;
-        (self.steps.len(), image.conf.voters.len() + image.conf.learners.len(), image.last().0)
+        let steps = self.steps.iter().map(Step::count).sum();
+        (steps, image.conf.voters.len() + image.conf.learners.len(), image.last().0)
     }
 }
 
 /// Continues each of the `starts` with each pair of `steps`. Each triple continues only `copies` of
 /// them, because the whole product is too large.
-pub(crate) fn pairs_and_triples(starts: &[Case], steps: &[Step], copies: usize) -> Vec<Case> {
+pub fn pairs_and_triples(starts: &[Case], steps: &[Step], copies: usize) -> Vec<Case> {
     let mut cases = Vec::new();
     let mut turns = starts.iter().cycle();
     for first in steps {
@@ -101,7 +137,7 @@ pub(crate) fn pairs_and_triples(starts: &[Case], steps: &[Step], copies: usize) 
 ///
 /// # Errors
 /// The first call that breaks a sentence, with its case. A check that never applies fails, too.
-pub(crate) fn check_all(run: &mut World, checks: &[Check], mut cases: Vec<Case>) -> Outcome {
+pub fn check_all(run: &mut World, checks: &[Check], mut cases: Vec<Case>) -> Outcome {
     cases.sort_by_key(Case::size);
     let lab = Lab::new(run);
     let mut checks = Checks::new(checks);

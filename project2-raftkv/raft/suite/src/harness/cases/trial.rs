@@ -8,13 +8,16 @@ use std::collections::{BTreeMap, VecDeque};
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::{Failure, Outcome};
 
-use super::call::{Released, show_log};
-use super::{Call, Case, Event, History, Ready, State, Step};
+use super::{Call, Case, Event, History, Ready, Released, State, Step};
+use super::{awaited_snapshot, place_of, show};
+use crate::harness::messages;
 use crate::harness::messages::Packet;
-use crate::harness::protocol::{Input, Level};
+use crate::harness::protocol::Input;
 use crate::harness::world::disk::Image;
 use crate::harness::world::{Node, ScriptedPeers};
-use crate::harness::{members, messages, notation};
+
+/// The nodes that are members in some case, or become members.
+const PEERS: [u64; 4] = [2, 3, 4, 5];
 
 /// Applies the checks to the last call.
 type Judge<'j> = &'j mut dyn FnMut(&History) -> Outcome;
@@ -27,6 +30,8 @@ pub(super) struct Trial<'l, 'c> {
     state: State,
     /// The input that the node is handling. It belongs to the case if the node panics.
     current: Option<Event>,
+    /// The number of calls in the case's prelude, and the text that stands for them.
+    prelude: Option<(usize, String)>,
     /// The number of each unfinished write, with the index and term of its last entry.
     writes: VecDeque<(u64, Option<(u64, u64)>)>,
     /// The unanswered messages to each peer, with the calls that have sent them.
@@ -37,14 +42,14 @@ pub(super) struct Trial<'l, 'c> {
 
 impl<'l, 'c> Trial<'l, 'c> {
     pub(super) fn new(mut node: Node<'l>, case: &'c Case) -> Outcome<Self> {
-        let conf = &case.setup.image.conf;
         Ok(Trial {
             case,
-            peers: ScriptedPeers::like(&case.peers, &[&conf.voters[..], &conf.learners].concat()),
+            peers: ScriptedPeers::like(&case.peers, &PEERS),
             history: History { config: node.config().clone(), calls: Vec::new() },
-            state: observe(&mut node)?,
+            state: observe(&mut node, None)?,
             node,
             current: None,
+            prelude: None,
             writes: VecDeque::new(),
             on_the_way: BTreeMap::new(),
             oldest_answers: BTreeMap::new(),
@@ -81,6 +86,15 @@ impl<'l, 'c> Trial<'l, 'c> {
                 Vec::from_iter(newest.and_then(|request| self.answer(request)))
             }
             Step::Repeats(peer) => Vec::from_iter(self.oldest_answers.get(peer).cloned()),
+            Step::Applies => self.application(self.state.handed_out),
+            Step::AppliesOne => self.application(self.state.status.applied + 1),
+            Step::Gets(event) => Vec::from_iter(self.is_possible(event).then(|| event.clone())),
+            Step::All(steps) => return steps.iter().try_for_each(|step| self.take(step, judge)),
+            Step::Prelude(text, steps) => {
+                steps.iter().try_for_each(|step| self.take(step, judge))?;
+                self.prelude = Some((self.history.calls.len(), text.clone()));
+                Vec::new()
+            }
         };
         for event in events {
             self.call(event, step)?;
@@ -91,6 +105,26 @@ impl<'l, 'c> Trial<'l, 'c> {
 
     fn syncs(&self) -> impl Iterator<Item = Event> {
         self.writes.iter().map(|&(_, last)| Event::Sync { last })
+    }
+
+    fn application(&self, index: u64) -> Vec<Event> {
+        let is_waiting = self.state.status.applied < index && index <= self.state.handed_out;
+        Vec::from_iter(is_waiting.then_some(Event::Applied(index)))
+    }
+
+    fn is_possible(&self, event: &Event) -> bool {
+        match *event {
+            Event::Compaction(index) => index <= self.state.status.applied,
+            Event::NewSnapshot(index) => {
+                (self.state.log.truncated.0..=self.state.status.applied).contains(&index)
+            }
+            Event::Report { to, .. } => awaited_snapshot(&self.history.calls, to).is_some(),
+            Event::Transfer(to) => {
+                let conf = &self.state.log.conf;
+                conf.voters.contains(&to) || !conf.voters_outgoing.contains(&to)
+            }
+            _ => true,
+        }
     }
 
     fn answer(&mut self, (asked_in, request): (usize, Message)) -> Option<Event> {
@@ -120,7 +154,12 @@ impl<'l, 'c> Trial<'l, 'c> {
             let on_the_way = self.on_the_way.entry(message.to).or_default();
             on_the_way.push((self.history.calls.len(), message.clone()));
         }
-        let after = State { is_writing: !self.writes.is_empty(), ..observe(&mut self.node)? };
+        let unwritten = match step {
+            Step::ArrivesUnwritten(message) | Step::ArrivesUnadvanced(message) => Some(&**message),
+            _ => None,
+        };
+        let after = observe(&mut self.node, unwritten)?;
+        let after = State { is_writing: !self.writes.is_empty(), ..after };
         let before = std::mem::replace(&mut self.state, after.clone());
         let call = Call { before, event, refusal, has_ready, readys, sent, released, after };
         self.history.calls.push(call);
@@ -149,13 +188,28 @@ impl<'l, 'c> Trial<'l, 'c> {
                 node.advance()?;
                 node.persisted(number).map(|_| Ok(()))
             }
+            Event::Applied(index) => node.applied(*index).map(Ok),
+            Event::Compaction(index) => {
+                node.disk.compact(*index, b"");
+                node.order(Input::Compact(*index))
+            }
+            Event::NewSnapshot(index) => node.order(Input::MakeSnapshot(*index, Vec::new().into())),
+            Event::Report { to, has_arrived } => {
+                let on_the_way = self.on_the_way.entry(*to).or_default();
+                on_the_way.retain(|(_, sent)| *has_arrived || sent.snapshot.is_none());
+                node.order(Input::ReportSnapshot(*to, *has_arrived))
+            }
+            Event::Change(change) => node.propose_change(change.clone()),
+            Event::Transfer(to) => node.order(Input::TransferLeader(*to)),
         }
     }
 
     fn take_ready(&mut self) -> Outcome<Option<Ready>> {
         let (written, durable) = (self.node.disk.written().hard, self.node.disk.durable().hard);
         let Some(taken) = self.node.take()? else { return Ok(None) };
+        let snapshot = taken.snapshot.as_ref().and_then(|snapshot| snapshot.metadata.as_ref());
         let last = taken.entries.last().map(|entry| (entry.index, entry.term));
+        let last = last.or(snapshot.map(|place| (place.index, place.term)));
         let hard = taken.hard_state.unwrap_or(written);
         // Any other Ready becomes durable together with the next of these.
         if last.is_some() || (hard.term, hard.vote) != (written.term, written.vote) {
@@ -166,39 +220,7 @@ impl<'l, 'c> Trial<'l, 'c> {
 
     /// Returns the lines that show the case up to its last call.
     pub(super) fn describe(&self) -> Vec<String> {
-        let (image, config) = (&self.case.setup.image, &self.history.config);
-        let mut lines = vec![format!(
-            "start:  n1 with {}, log {}; members {}",
-            notation::hard_state(&image.hard),
-            show_log(image),
-            members::show(&image.conf),
-        )];
-        if self.case.peers.image.entries != image.entries {
-            lines.push(format!("peers:  log {}", show_log(&self.case.peers.image)));
-        }
-        if config.max_size_per_msg == 0 {
-            lines.push("option: max_size_per_msg is 0".into());
-        }
-        if config.max_uncommitted_size != u64::MAX {
-            lines.push(format!("option: max_uncommitted_size is {}", config.max_uncommitted_size));
-        }
-        if config.heartbeat_tick > 1 {
-            lines.push(format!("option: heartbeat_tick is {}", config.heartbeat_tick));
-        }
-        for (number, call) in (1..).zip(&self.history.calls) {
-            let note = match (call.has_ready, call.readys.is_empty()) {
-                (true, _) => "",
-                (false, true) => ", and no Ready is taken",
-                (false, false) => ", and its Ready is advanced only after the next input",
-            };
-            lines.push(format!("call {number}: {}{note}", call.event.show()));
-        }
-        lines.extend(self.current.iter().map(|event| format!("last call: {}", event.show())));
-        // Before stage 2AC, the Readys are the test's own.
-        if self.current.is_none() && config.level == Level::Node {
-            lines.extend(self.history.last().readys.iter().map(|ready| ready.taken.show()));
-        }
-        lines
+        show::case(self.case, &self.history, self.prelude.as_ref(), self.current.as_ref())
     }
 }
 
@@ -222,17 +244,28 @@ fn outputs(readys: &[Ready]) -> (Vec<Message>, Vec<Released>) {
     (sent, released)
 }
 
-fn observe(node: &mut Node) -> Outcome<State> {
+/// Returns the node's state. `unwritten` is a message whose effects are not in the storage yet.
+fn observe(node: &mut Node, unwritten: Option<&Message>) -> Outcome<State> {
     let status = node.status()?;
-    let first = node.disk.written().truncated.0 + 1;
-    let entries = node.log(first, status.last_index + 1)?.map_err(|why| {
+    let Image { hard, mut truncated, mut conf, entries: written, .. } = node.disk.written().clone();
+    let end = status.last_index + 1;
+    let mut entries = node.log(truncated.0 + 1, end)?;
+    if let Some(message) = unwritten.filter(|message| message.snapshot.is_some())
+        && entries.is_err()
+    {
+        // The snapshot has replaced the log.
+        let place = place_of(message);
+        truncated = (place.index, place.term);
+        conf = place.conf_state.unwrap_or_default();
+        entries = node.log(place.index + 1, end)?;
+    }
+    let entries = entries.map_err(|why| {
         Failure::broke(
             "a node does not return its own log",
             format!("n{} reports that its log ends at {}", node.id, status.last_index),
             format!("it answers: {why}"),
         )
     })?;
-    let Image { hard, truncated, conf, entries: written, .. } = node.disk.written().clone();
     Ok(State {
         status,
         log: Image { conf, truncated, entries, ..Image::default() },
