@@ -248,7 +248,7 @@ fn a_refused_candidate_keeps_its_vote(run: &mut World) -> Outcome {
     expect::status(&mut node, "voting for n1", "n2 and n3 refused it in term 1", |s| s.vote == 1)
 }
 
-// graded: 2AA after 2AA.vote_response, chapter-2aa.md#counting-votes, since 0.1.17
+// graded: 2AA after 2AA.vote_response, chapter-2aa.md#elections, since 0.1.17
 /// A candidate becomes a follower of the same term exactly when it can no longer win.
 ///
 /// Hint: `record_vote` has three results. What does `handle_vote_response` do with `Lost`?
