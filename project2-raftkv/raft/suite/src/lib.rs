@@ -53,5 +53,7 @@ pub fn tests() -> Vec<Test<RaftNode>> {
 /// Returns the graded tests of the options and calls that only `raftcore` has.
 pub fn hook_tests() -> Vec<Test<harness::hooks::Seams>> {
     let early = [stage2aa::hooks::tests(), stage2ab::hooks::tests(), stage2ac::hooks::tests()];
-    early.into_iter().chain([stage2ca::hooks::tests(), stage2x::hooks::tests()]).flatten().collect()
+    let late = [stage2ca::hooks::tests(), stage2x::hooks::tests()];
+    let cases = [stage2ac::cases::options::tests(), stage2ca::cases::persisted::tests()];
+    early.into_iter().chain(late).chain(cases).flatten().collect()
 }

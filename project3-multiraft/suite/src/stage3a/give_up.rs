@@ -126,10 +126,11 @@ fn a_lost_timeout_now_message_does_no_harm(run: &mut World) -> Outcome {
     let mut net = led_group(&lab, 3)?;
     net.ignore(MessageType::MsgTimeoutNow);
     net.transfer(1, 3)?;
-    net.heal();
+    // A leader may repeat the message, so each copy is lost.
     for _ in 0..11 {
         net.tick(1)?;
     }
+    net.heal();
     expect_works(&mut net, 1, "n1's MsgTimeoutNow to n3 was lost eleven ticks ago")?;
     net.transfer(1, 3)?;
     net.beats(3)?;

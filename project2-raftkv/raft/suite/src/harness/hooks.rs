@@ -14,8 +14,10 @@ use sim::link::Link;
 use sim::seam::Protocol;
 
 use crate::harness::messages::{Packet, accepted, decode, vote};
-use crate::harness::protocol::{self as node, Config, Durable, Level, ReadyOut, Role, Status};
-use crate::harness::world::{Setup, expect};
+use crate::harness::protocol::{
+    self as node, Config, Durable, Level, RaftNode, ReadyOut, Role, Status,
+};
+use crate::harness::world::{Lab, Setup, expect};
 
 /// The number of Readys after which [`Driver::settle`] gives up. The tests need fewer than five.
 const MAX_READYS: usize = 50;
@@ -239,6 +241,30 @@ impl<'w, 'a> Driver<'w, 'a> {
     fn ask(&mut self, input: Input) -> Outcome<Effect> {
         self.run.count_input();
         self.link.exchange(input)?.pop().ok_or_else(wrong_answer)
+    }
+}
+
+/// Returns an environment whose nodes start with these settings.
+pub(crate) fn lab_with<'w>(run: &'w mut Tester<'_>, settings: &'static [Setting]) -> Lab<'w> {
+    Lab::over(run, move |link| Box::new(WithSettings { link, settings }))
+}
+
+struct WithSettings {
+    link: Box<dyn Link<Seams>>,
+    settings: &'static [Setting],
+}
+
+impl Link<RaftNode> for WithSettings {
+    fn exchange(&mut self, input: node::Input) -> Outcome<Vec<node::Effect>> {
+        let input = match input {
+            node::Input::Start(config, disk) => Input::Start(config, disk, self.settings.to_vec()),
+            other => Input::Node(other),
+        };
+        let plain = |effect| match effect {
+            Effect::Node(effect) => Ok(effect),
+            Effect::Flag(_) => Err(wrong_answer()),
+        };
+        self.link.exchange(input)?.into_iter().map(plain).collect()
     }
 }
 

@@ -2,7 +2,7 @@
 
 mod answers;
 mod append;
-mod cases;
+pub(crate) mod cases;
 mod compacted;
 mod crash;
 mod figures;

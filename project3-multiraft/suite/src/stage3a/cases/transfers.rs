@@ -225,7 +225,13 @@ fn every_small_change_of_the_leader_keeps_the_contracts(run: &mut World) -> Outc
         for learners in [&[][..], &[5]] {
             let idle = leader(Setup::new(1, voters).learners(learners), &[2, 3, 5]);
             let has_grown = idle.then([proposes(&add(4)), replicates(&[2, 3]), Step::Applies]);
-            for leader in [idle.then([Step::Proposes(1)]), has_grown, idle] {
+            // A leader of three or more voters goes on leading as a learner.
+            let demotes = |id| [proposes(&add_learner(id)), replicates(&[2, 3, 4]), Step::Applies];
+            let demoted = idle.then(demotes(1)).then(demotes(3));
+            let demoted = (voters > 2).then_some(demoted);
+            for leader in
+                [idle.then([Step::Proposes(1)]), has_grown, idle].into_iter().chain(demoted)
+            {
                 for change in changes_of(&[1, 2]) {
                     let forwarded = forwards(&[&change_entry(0, 0, &change), &write()]);
                     for way in [proposes(&change), forwarded] {

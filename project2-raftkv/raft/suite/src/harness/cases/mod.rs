@@ -49,6 +49,8 @@ pub enum Step {
     Answers(u64),
     /// The newest message to this peer overtakes the others, and is answered.
     AnswersNewest(u64),
+    /// This peer answers only the oldest message that is on its way to it.
+    AnswersOldest(u64),
     /// This peer's oldest answer arrives again.
     Repeats(u64),
     /// All entries that were handed out are applied.
@@ -137,9 +139,13 @@ pub fn pairs_and_triples(starts: &[Case], steps: &[Step], copies: usize) -> Vec<
 ///
 /// # Errors
 /// The first call that breaks a sentence, with its case. A check that never applies fails, too.
-pub fn check_all(run: &mut World, checks: &[Check], mut cases: Vec<Case>) -> Outcome {
+pub fn check_all(run: &mut World, checks: &[Check], cases: Vec<Case>) -> Outcome {
+    check_all_in(&Lab::new(run), checks, cases)
+}
+
+/// Works like [`check_all`], in a given environment.
+pub(crate) fn check_all_in(lab: &Lab, checks: &[Check], mut cases: Vec<Case>) -> Outcome {
     cases.sort_by_key(Case::size);
-    let lab = Lab::new(run);
     let mut checks = Checks::new(checks);
     let mut subject = None;
     for case in &cases {

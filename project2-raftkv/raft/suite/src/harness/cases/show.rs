@@ -52,6 +52,7 @@ fn options(config: &Config) -> Vec<String> {
         ("election_tick", config.election_tick, usual.election_tick),
         ("heartbeat_tick", config.heartbeat_tick, usual.heartbeat_tick),
         ("max_size_per_msg", config.max_size_per_msg, usual.max_size_per_msg),
+        ("max_inflight_msgs", config.max_inflight_msgs as u64, usual.max_inflight_msgs as u64),
         ("max_uncommitted_size", config.max_uncommitted_size, usual.max_uncommitted_size),
     ];
     let switches = [

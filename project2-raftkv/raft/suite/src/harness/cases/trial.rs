@@ -85,6 +85,11 @@ impl<'l, 'c> Trial<'l, 'c> {
                 let newest = self.on_the_way.get_mut(peer).and_then(Vec::pop);
                 Vec::from_iter(newest.and_then(|request| self.answer(request)))
             }
+            Step::AnswersOldest(peer) => {
+                let requests = self.on_the_way.entry(*peer).or_default();
+                let oldest = (!requests.is_empty()).then(|| requests.remove(0));
+                Vec::from_iter(oldest.and_then(|request| self.answer(request)))
+            }
             Step::Repeats(peer) => Vec::from_iter(self.oldest_answers.get(peer).cloned()),
             Step::Applies => self.application(self.state.handed_out),
             Step::AppliesOne => self.application(self.state.status.applied + 1),

@@ -10,6 +10,7 @@ use sim::failure::{Failure, Outcome};
 use sim::harness::Run;
 use sim::link::Link;
 use sim::rng::Rng;
+use sim::seam::Protocol;
 use sim::trace::Trace;
 
 use crate::harness::messages::Packet;
@@ -54,6 +55,14 @@ pub struct Lab<'w> {
 impl<'w> Lab<'w> {
     /// Creates the environment of this run.
     pub fn new(run: &'w mut World<'_>) -> Self {
+        Lab::over(run, |link| link)
+    }
+
+    /// Creates the environment of a run with another protocol, which `adapt` translates.
+    pub(crate) fn over<P: Protocol>(
+        run: &'w mut Run<'_, P>,
+        adapt: impl Fn(Box<dyn Link<P>>) -> Box<dyn Link<RaftNode>> + 'w,
+    ) -> Self {
         let seed = run.seed;
         let level = match run.test.split("::").next() {
             Some("stage2aa") => Level::Election,
@@ -64,7 +73,7 @@ impl<'w> Lab<'w> {
         let run = Rc::new(RefCell::new(run));
         let (counted, given) = (Rc::clone(&run), Rc::clone(&run));
         Lab {
-            launch: Box::new(move || run.borrow_mut().start()),
+            launch: Box::new(move || run.borrow_mut().start().map(&adapt)),
             count: Box::new(move || counted.borrow_mut().count_input()),
             deposit: Box::new(move |trace, state| {
                 given.borrow_mut().describe_state(state);

@@ -28,9 +28,9 @@ fn nodes(voters: u64, term: u64) -> [Setup; 3] {
     [new.clone(), new.clone().log(&[1, 2]).commit(1), new.snapshot(2, 2, b"")]
 }
 
-/// Returns a follower of each log that has voted for n2, for n3, or not at all.
+/// Returns a follower of each log that has voted for itself, for n2, for n3, or not at all.
 fn followers() -> Vec<Case> {
-    let voted = |setup: Setup| [0, 2, 3].map(|vote| Case::new(setup.clone().vote(vote)));
+    let voted = |setup: Setup| [0, 1, 2, 3].map(|vote| Case::new(setup.clone().vote(vote)));
     nodes(3, TERM).into_iter().flat_map(voted).collect()
 }
 
@@ -151,11 +151,13 @@ fn every_small_election_keeps_the_contracts(run: &mut World) -> Outcome {
     cases.extend(of_candidates.into_iter().filter(|case| !has_two_leaders(case)));
     cases.extend(twice_and_in_pairs(&leaders, &to_leaders));
 
-    // The second copy of a message arrives just before the shortest timeout.
+    // A message arrives just before the shortest timeout, for the first or for the second time.
     for start in followers().iter().chain(&candidates) {
         for message in to_candidates.iter().filter(|message| message.term >= TERM) {
-            let waited = start.then([arrives(message)]).then(ticks(ELECTION_TICK - 1));
-            cases.push(waited.then([arrives(message)]).then(ticks(ELECTION_TICK)));
+            for start in [start.clone(), start.then([arrives(message)])] {
+                let waited = start.then(ticks(ELECTION_TICK - 1));
+                cases.push(waited.then([arrives(message)]).then(ticks(ELECTION_TICK)));
+            }
         }
     }
     // The cases draw different timeouts, so that a wrong timer does not hide behind one of them.

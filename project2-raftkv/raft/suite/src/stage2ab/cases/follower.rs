@@ -142,6 +142,22 @@ fn twice(mut cases: Vec<Case>) -> Vec<Case> {
     cases
 }
 
+/// Follows each append of two entries with an empty one after the first. No Ready is taken in between,
+/// so the log must know the term of the first entry without the storage.
+fn overlapping(cases: &[Case]) -> Vec<Case> {
+    let mut all = Vec::new();
+    for case in cases {
+        let Some((Step::Arrives(long), earlier)) = case.steps.split_last() else { continue };
+        let [first, _] = &long.entries[..] else { continue };
+        // With a higher commit index, the second append would be late.
+        let long = Message { commit: 0, ..(**long).clone() };
+        let short = append(2, 1, long.term, (first.index, first.term), Vec::new());
+        let start = Case { steps: earlier.to_vec(), ..case.clone() };
+        all.push(start.then([Step::ArrivesUnwritten(Box::new(long)), Step::arrives(short)]));
+    }
+    all
+}
+
 /// Returns the cases in which a third leader brings back the entries that the second has replaced.
 /// Neither append is written yet.
 fn replaced_and_back() -> Vec<Case> {
@@ -178,7 +194,7 @@ fn with_base(history: &History, has_base: bool) -> Option<(&Call, &Message)> {
 }
 
 /// Returns whether an answer to the sender keeps a rule. The Ready may also have the answer to an
-/// earlier copy of the append.
+/// earlier append.
 fn answers(call: &Call, append: &Message, rule: impl Fn(&Message) -> bool) -> Option<bool> {
     let answers = call.sent_to(append.from, MessageType::MsgAppendResponse);
     answers.into_iter().map(rule).reduce(|any, next| any || next)
@@ -201,8 +217,9 @@ const ONE_ANSWER: Check =
     Check::new("2AB.handle_append", "Sends exactly one MsgAppendResponse.", |history| {
         let (call, append) = handled(history)?;
         let unanswered = history.earlier().iter().rev().take_while(|call| !call.has_ready);
-        let copies = unanswered.filter(|call| call.arrived(MessageType::MsgAppend) == Some(append));
-        Some(call.sent_to(append.from, MessageType::MsgAppendResponse).len() == 1 + copies.count())
+        let earlier = unanswered.filter_map(|call| call.arrived(MessageType::MsgAppend));
+        let due = 1 + earlier.filter(|earlier| earlier.from == append.from).count();
+        Some(call.sent_to(append.from, MessageType::MsgAppendResponse).len() == due)
     });
 
 const ACCEPTING: [Check; 7] = [
@@ -322,11 +339,12 @@ const ALL_TAILS: [Tail; 4] = [Tail::Durable, Tail::BeingWritten, Tail::InMemory,
 /// A follower keeps the contracts of its holes for every small append that fits its log.
 ///
 /// The test goes through short logs, commit indexes and compactions, with entries that are durable,
-/// being written or only in memory. Each append arrives twice.
+/// being written or only in memory. Each append arrives twice, or before a shorter one.
 ///
 /// Hint: the failure names the hole and the sentence. Follow its last call through your code.
 fn every_small_append_that_fits_keeps_the_contracts(run: &mut World) -> Outcome {
-    check_all(run, &ACCEPTING, twice(cases(false, &ALL_TAILS)))
+    let cases = cases(false, &ALL_TAILS);
+    check_all(run, &ACCEPTING, [overlapping(&cases), twice(cases)].concat())
 }
 
 // graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log, since 0.1.18

@@ -6,6 +6,7 @@ use sim::failure::Outcome;
 use super::leaders::{elected, groups, logs, majority};
 use crate::harness::cases::{Call, Case, Check, Event, History, Step};
 use crate::harness::cases::{check_all, pairs_and_triples};
+use crate::harness::messages::request_vote;
 use crate::harness::protocol::RaftNode;
 use crate::harness::world::{Setup, World};
 
@@ -28,25 +29,46 @@ fn end_of(append: &Message) -> u64 {
 }
 
 fn answer_of(call: &Call, member: u64) -> Option<&Message> {
-    call.arrived(MessageType::MsgAppendResponse).filter(|answer| answer.from == member)
+    answer_in(call).filter(|answer| answer.from == member)
+}
+
+/// Returns the answer to an append of this term, if one has arrived.
+fn answer_in(call: &Call) -> Option<&Message> {
+    let answer = call.arrived(MessageType::MsgAppendResponse);
+    answer.filter(|answer| answer.term == call.before.status.term)
+}
+
+/// Returns the calls since the last election.
+fn leadership(calls: &[Call]) -> &[Call] {
+    &calls[calls.iter().rposition(|call| !call.before.leads()).unwrap_or(0)..]
+}
+
+/// Returns true if the window has room for only one append.
+fn is_narrow(history: &History) -> bool {
+    history.config.max_inflight_msgs == 1
 }
 
 /// Returns the largest index that a member has acknowledged in these calls.
 fn acknowledged(calls: &[Call], member: u64) -> u64 {
-    let answers = calls.iter().filter_map(|call| answer_of(call, member));
+    let answers = leadership(calls).iter().filter_map(|call| answer_of(call, member));
     answers.filter(|answer| !answer.reject).map(|answer| answer.index).max().unwrap_or(0)
 }
 
 /// Returns the largest index that was sent to a member in these calls.
 fn sent_up_to(calls: &[Call], member: u64) -> u64 {
-    calls.iter().flat_map(|call| appends_to(call, member)).map(end_of).max().unwrap_or(0)
+    leadership(calls)
+        .iter()
+        .flat_map(|call| appends_to(call, member))
+        .map(end_of)
+        .max()
+        .unwrap_or(0)
 }
 
 /// Returns true if a member is certainly in `Replicate` after these calls: it has acknowledged
 /// something new, and refused nothing beyond that since.
 fn streams(calls: &[Call], member: u64) -> bool {
     let (mut matched, mut streams) = (0, false);
-    for answer in calls.iter().filter_map(|call| answer_of(call, member)) {
+    for answer in leadership(calls).iter().filter_map(|call| answer_of(call, member)) {
         if answer.index > matched {
             streams = !answer.reject;
             matched = if answer.reject { matched } else { answer.index };
@@ -63,7 +85,7 @@ fn streaming(history: &History) -> impl Iterator<Item = u64> {
 /// Returns the last call and its answer, if that is a refusal or an acknowledgement.
 fn answered(history: &History, reject: bool) -> Option<(&Call, &Message)> {
     let call = leading(history)?;
-    Some((call, call.arrived(MessageType::MsgAppendResponse).filter(|m| m.reject == reject)?))
+    Some((call, answer_in(call).filter(|answer| answer.reject == reject)?))
 }
 
 /// Returns whether all appends of the last call keep a rule, or `None` if it has none.
@@ -120,7 +142,7 @@ const COMMITS_BY_QUORUM: Check = Check::new(
     },
 );
 
-const REPLICATING: [Check; 11] = [
+const REPLICATING: [Check; 12] = [
     Check::new(
         "2AB.open_term",
         "Writes the first entry of this leader's term, which is empty. A term gets only one.",
@@ -163,10 +185,29 @@ const REPLICATING: [Check; 11] = [
         "Sends one append to a member, if it needs one and is not paused.",
         |history| {
             let last_index = leading(history)?.after.status.last_index;
-            let has_all = |member| sent_up_to(&history.calls, member) == last_index;
-            streaming(history).map(has_all).reduce(|all, next| all && next)
+            let is_served = |member| {
+                let sent = sent_up_to(&history.calls, member);
+                let may_be_full = is_narrow(history) && acknowledged(&history.calls, member) < sent;
+                sent == last_index || may_be_full
+            };
+            streaming(history).map(is_served).reduce(|all, next| all && next)
         },
     ),
+    Check::new("2AB.send_append", "It counts against the member's window.", |history| {
+        let fits = |member| {
+            let matched = acknowledged(&history.calls, member);
+            let sent = leadership(&history.calls).iter().flat_map(|call| appends_to(call, member));
+            let waiting =
+                sent.filter(|append| !append.entries.is_empty() && end_of(append) > matched);
+            // Given code makes room for one more append at each answer to a heartbeat.
+            let beats = history
+                .calls
+                .iter()
+                .filter_map(|call| call.arrived(MessageType::MsgHeartbeatResponse));
+            waiting.count() <= 1 + beats.filter(|answer| answer.from == member).count()
+        };
+        streaming(history).filter(|_| is_narrow(history)).map(fits).reduce(|all, next| all && next)
+    }),
     Check::new(
         "2AB.accepted",
         "Records that the member has accepted an append that ended at `index`. Answers \
@@ -185,7 +226,7 @@ const REPLICATING: [Check; 11] = [
             let (member, last_index) = (answer.from, call.after.status.last_index);
             let is_first = acknowledged(history.earlier(), member) == 0;
             let reached = sent_up_to(std::slice::from_ref(call), member).max(answer.index);
-            is_first.then_some(reached == last_index)
+            (is_first && !is_narrow(history)).then_some(reached == last_index)
         },
     ),
     Check::new("2AB.accepted", "Entries that are on their way are not sent again.", |history| {
@@ -206,7 +247,10 @@ const REPLICATING: [Check; 11] = [
                 return matches!(call.event, Event::Sync { .. }).then_some(call.sent.is_empty());
             }
             let learns = |member| appends_to(call, member).iter().any(|sent| sent.commit == commit);
-            streaming(history).map(learns).reduce(|all, next| all && next)
+            streaming(history)
+                .filter(|_| !is_narrow(history))
+                .map(learns)
+                .reduce(|all, next| all && next)
         },
     ),
 ];
@@ -300,6 +344,17 @@ fn every_small_acknowledgement_keeps_the_contracts(run: &mut World) -> Outcome {
             starts.push(leader);
         }
     }
+    for voters in [2, 3] {
+        // This node leads for the second time, and answers to its first leadership are on their way.
+        let first =
+            elected(Case::new(Setup::new(1, voters))).then([Step::Answers(2), Step::Proposes(3)]);
+        let deposed = first.then([
+            Step::Answers(2),
+            Step::Proposes(1),
+            Step::arrives(request_vote(2, 1, 2, (0, 0))),
+        ]);
+        starts.push(elected(deposed));
+    }
     let steps = [
         Step::Proposes(0),
         Step::Proposes(2),
@@ -310,7 +365,11 @@ fn every_small_acknowledgement_keeps_the_contracts(run: &mut World) -> Outcome {
         Step::Answers(3),
         Step::Repeats(2),
     ];
-    check_all(run, &REPLICATING, with_limits(pairs_and_triples(&starts, &steps, 1)))
+    let mut cases = with_limits(pairs_and_triples(&starts, &steps, 1));
+    for case in cases.iter_mut().step_by(3) {
+        case.setup.config.max_inflight_msgs = 1;
+    }
+    check_all(run, &REPLICATING, cases)
 }
 
 // graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.18

@@ -5,7 +5,7 @@ use crate::harness::messages::{entries, entry};
 use crate::harness::world::Setup;
 
 /// Returns n1 in each small group.
-pub(super) fn groups() -> [Setup; 4] {
+pub(crate) fn groups() -> [Setup; 4] {
     [Setup::new(1, 1), Setup::new(1, 1).learners(&[2]), Setup::new(1, 2), Setup::new(1, 3)]
 }
 
@@ -17,7 +17,7 @@ pub(super) fn logs(group: &Setup) -> [Setup; 3] {
 }
 
 /// Continues a case until n1 has just become the leader. Its first entry is not durable yet.
-pub(super) fn elected(case: Case) -> Case {
+pub(crate) fn elected(case: Case) -> Case {
     if case.setup.image.conf.voters.len() == 1 {
         return case.then([Step::Campaigns]);
     }

@@ -2,7 +2,7 @@
 
 mod follower;
 mod leader;
-mod leaders;
+pub(crate) mod leaders;
 mod reads;
 
 use sim::harness::Test;

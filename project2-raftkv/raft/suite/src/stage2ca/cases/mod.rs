@@ -2,6 +2,7 @@
 
 mod follower;
 mod leader;
+pub(crate) mod persisted;
 
 use sim::harness::Test;
 

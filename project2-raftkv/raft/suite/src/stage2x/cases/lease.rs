@@ -113,7 +113,12 @@ fn of_leaders(election_tick: u64, groups: &[Setup]) -> Vec<Case> {
     let reads = (0..length(election_tick)).flat_map(|_| [Step::Reads(1), Step::Ticks]);
     let end: Vec<Step> = reads.chain([Step::Reads(1)]).collect();
     let later: Vec<Case> = starts.iter().map(|start| start.then([Step::Ticks])).collect();
-    pairs_and_triples(&later, &steps, 1).iter().map(|case| case.then(end.clone())).collect()
+    let mut cases = pairs_and_triples(&later, &steps, 1);
+    // A leader remembers only its newest rounds. This answer is too old for a lease anyway.
+    let many_rounds = Step::All(vec![Step::Reads(1); 70]);
+    let forgotten = [wait(length(election_tick)), many_rounds, Step::AnswersOldest(2)];
+    cases.push(starts[0].then([Step::Answers(2), Step::Ticks]).then(forgotten));
+    cases.iter().map(|case| case.then(end.clone())).collect()
 }
 
 fn of_restarted_nodes() -> Vec<Case> {

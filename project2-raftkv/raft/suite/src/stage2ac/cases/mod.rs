@@ -3,6 +3,8 @@
 //! A Ready depends on the node's role and group, on the inputs since the last Ready, and on which
 //! earlier writes are unfinished.
 
+pub(crate) mod options;
+
 use proto::eraftpb::Message;
 use sim::failure::Outcome;
 
@@ -10,6 +12,7 @@ use crate::harness::cases::{Case, Check, History, Ready, Step, check_all, pairs_
 use crate::harness::messages::{append, entries, heartbeat, request_vote};
 use crate::harness::protocol::RaftNode;
 use crate::harness::world::{Setup, World};
+use crate::stage2ab::cases::leaders::{elected, groups};
 
 holes::graded_tests!(RaftNode);
 
@@ -119,9 +122,9 @@ fn of_voters() -> Vec<Case> {
 
 fn of_leaders() -> Vec<Case> {
     let mut starts = Vec::new();
-    for voters in 1..=3 {
-        for setup in [Setup::new(1, voters), Setup::new(1, voters).log(&[1, 1]).commit(1)] {
-            let elected = Case::new(setup).then([Step::Campaigns, Step::Syncs, Step::Answers(2)]);
+    for group in groups() {
+        for setup in [group.clone(), group.log(&[1, 1]).commit(1)] {
+            let elected = elected(Case::new(setup));
             starts.push(elected.then([Step::Syncs, Step::Answers(2)]));
             starts.push(elected);
         }
@@ -130,7 +133,7 @@ fn of_leaders() -> Vec<Case> {
         Step::Proposes(1),
         Step::Reads(1),
         Step::Ticks,
-        Step::Answers(2),
+        Step::All(vec![Step::Answers(2), Step::Answers(3)]),
         Step::Syncs,
         Step::Arrives(Box::new(request_vote(2, 1, 9, (9, 8)))),
     ];
@@ -152,6 +155,8 @@ fn of_leaders() -> Vec<Case> {
 /// Hint: the failure names the hole and the sentence. Follow the Readys of its last call through
 /// your code.
 fn every_small_ready_keeps_the_contracts(run: &mut World) -> Outcome {
-    let cases = [of_followers(), of_voters(), of_leaders()].concat();
+    let mut cases = [of_followers(), of_voters(), of_leaders()].concat();
+    // A single voter of raft-rs sends to its learners before its term is durable. `options.rs` has these.
+    cases.retain(|case| case.setup.image.conf.learners.is_empty());
     check_all(run, &CHECKS, cases.iter().map(|case| case.then([Step::Syncs])).collect())
 }
