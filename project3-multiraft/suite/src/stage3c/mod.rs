@@ -2,9 +2,11 @@
 //!
 //! The tests begin with ids and timestamps, the region map, stores, heartbeats and splits, and a
 //! scheduler whose disk was restored from an older copy. Then come plans, operators, replicas and
-//! balance. The last tests run whole clusters of simulated stores.
+//! balance. Further tests run whole clusters of simulated stores, and the last ones check each
+//! contract on every small case.
 
 mod balance;
+mod cases;
 mod choices;
 mod cluster;
 mod heartbeat;
@@ -47,6 +49,7 @@ pub fn tests() -> Vec<Test<Scheduler>> {
         replicas::tests(),
         choices::tests(),
         cluster::tests(),
+        cases::tests(),
     ]
     .into_iter()
     .flatten()

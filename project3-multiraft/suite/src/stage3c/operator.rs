@@ -58,7 +58,11 @@ fn a_step_is_done_when_the_region_shows_it(run: &mut World) -> Outcome {
     Ok(())
 }
 
-fn look(pd: &mut Pd, step: Step, shape: &Shape) -> Outcome<(bool, RegionHeartbeatResponse)> {
+pub(super) fn look(
+    pd: &mut Pd,
+    step: Step,
+    shape: &Shape,
+) -> Outcome<(bool, RegionHeartbeatResponse)> {
     let Effect::Looked(done, order) =
         pd.ask(Input::Look(step, shape.beat().encode_to_vec().into()))?
     else {

@@ -65,7 +65,7 @@ fn plan(run: &mut World, group: &Shape, changes: &[Change], promote: &[u64]) -> 
     Ok(plan)
 }
 
-fn named(step: Step) -> String {
+pub(super) fn named(step: Step) -> String {
     match step {
         Step::AddLearner(store, peer) => format!("add learner {peer} on s{store}"),
         Step::AddPeer(store, peer) => format!("add peer {peer} on s{store}"),
@@ -76,7 +76,7 @@ fn named(step: Step) -> String {
 }
 
 /// Takes one step, or returns the reason why no group could.
-fn take(group: &mut Shape, step: Step) -> Result<(), &'static str> {
+pub(super) fn take(group: &mut Shape, step: Step) -> Result<(), &'static str> {
     match step {
         Step::AddLearner(store_id, id) | Step::AddPeer(store_id, id)
             if group.peer_on(store_id).is_none() =>
@@ -107,7 +107,7 @@ fn take(group: &mut Shape, step: Step) -> Result<(), &'static str> {
 }
 
 /// Returns the stores of the voters, in ascending order.
-fn voters(group: &Shape) -> Vec<u64> {
+pub(super) fn voters(group: &Shape) -> Vec<u64> {
     let voters = group.peers.iter().filter(|peer| peer.role() == PeerRole::Voter);
     let mut stores: Vec<u64> = voters.map(|peer| peer.store_id).collect();
     stores.sort_unstable();

@@ -1,5 +1,6 @@
 //! For stage 3C: the scheduler's protocol, and stores that only pretend to have data.
 
+pub(crate) mod cases;
 pub(crate) mod fake;
 mod overview;
 pub mod protocol;

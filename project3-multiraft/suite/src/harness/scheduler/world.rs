@@ -40,11 +40,11 @@ pub const TAIL_START: [u8; 18] = [
 pub const TAIL: u64 = 2;
 
 /// The wall clock at the start of a test, in milliseconds since 1970.
-const DAWN: u64 = 1_700_000_000_000;
+pub(super) const DAWN: u64 = 1_700_000_000_000;
 
 /// A scheduler under test.
 pub struct Pd<'w, 'a> {
-    run: &'w mut World<'a>,
+    pub(super) run: &'w mut World<'a>,
     link: Box<dyn Link<Scheduler>>,
     /// The settings. A restart uses them again.
     pub settings: Settings,
@@ -55,8 +55,9 @@ pub struct Pd<'w, 'a> {
     pub orders: Vec<RegionHeartbeatResponse>,
     /// The number of synced saves.
     pub saves: u64,
-    disk: BTreeMap<Vec<u8>, Vec<u8>>,
-    unsynced: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+    /// The durable pairs.
+    pub(super) disk: BTreeMap<Vec<u8>, Vec<u8>>,
+    pub(super) unsynced: Vec<(Vec<u8>, Option<Vec<u8>>)>,
     /// The cluster that a failure lists, after [`Pd::list_cluster`].
     pub(super) overview: Option<Overview>,
 }
@@ -213,7 +214,7 @@ impl<'w, 'a> Pd<'w, 'a> {
         }
     }
 
-    fn say(&mut self, input: Input) -> Outcome<Vec<Effect>> {
+    pub(super) fn say(&mut self, input: Input) -> Outcome<Vec<Effect>> {
         self.run.count_input();
         if let Some(lines) = self.overview.as_mut().and_then(|overview| overview.input(&input)) {
             self.run.describe_state(lines);
@@ -303,7 +304,10 @@ impl<'w, 'a> Pd<'w, 'a> {
         })
     }
 
-    fn calls(&mut self, calls: Vec<(&str, Vec<u8>)>) -> Outcome<Vec<Result<Vec<u8>, String>>> {
+    pub(super) fn calls(
+        &mut self,
+        calls: Vec<(&str, Vec<u8>)>,
+    ) -> Outcome<Vec<Result<Vec<u8>, String>>> {
         let count = calls.len();
         let calls = calls.into_iter().map(|(m, r)| (m.to_owned(), r.into())).collect();
         let answers: Vec<_> = self
