@@ -6,7 +6,7 @@
 use std::fmt;
 
 use prost::Message;
-use proto::metapb::Region;
+use proto::metapb::{Region, RegionEpoch};
 use proto::pdpb::{self, ErrorType, ScanRegionsRequest};
 use sim::failure::Outcome;
 
@@ -47,9 +47,9 @@ impl Case for Heartbeat {
         let error = send(pd, &self.report)?;
         let (has_synced, written) = (pd.saves > saves, pd.unsynced_writes());
         let map = pd.call(ScanRegionsRequest::default())?.regions;
-        let saved = pd.copy().into_iter().filter(|(key, _)| key.starts_with(b"region/"));
+        let pairs = pd.copy().into_iter().filter(|(key, _)| key.starts_with(b"region/"));
         let mut disk: Vec<Region> =
-            saved.map(|(_, value)| Region::decode(&value[..]).unwrap_or_default()).collect();
+            pairs.map(|(_, value)| Region::decode(&value[..]).unwrap_or_default()).collect();
         disk.sort_by(|one, other| one.start_key.cmp(&other.start_key));
         let is_accepted = error.is_none();
         let is_repeatable =
@@ -62,16 +62,44 @@ impl Case for Heartbeat {
 
     fn describe(&self) -> Vec<String> {
         let heard = |shape: &Shape| {
-            let region = notation::regions([&shape.region()]);
-            format!("{region} in term {}, on {}", shape.term, shape.members())
+            format!("{} in term {}, on {}", outline(&shape.region()), shape.term, shape.members())
         };
         let mut lines = vec!["the case: the map has the tail, at version 9".to_owned()];
         lines.extend(self.scene.regions.iter().map(|shape| format!("known: {}", heard(shape))));
-        let saved = self.scene.unheard.iter().map(|shape| notation::regions([&shape.region()]));
-        lines.extend(saved.map(|region| format!("known from before a restart: {region}")));
+        let unheard = self.scene.unheard.iter().map(|shape| saved(&shape.region()));
+        lines.extend(unheard.map(|region| format!("known from before a restart: {region}")));
         lines.push(format!("the report: {}", heard(&self.report)));
         lines
     }
+}
+
+/// Formats a region's id, range and epoch.
+fn outline(region: &Region) -> String {
+    let range = notation::range(&region.start_key, &region.end_key);
+    let RegionEpoch { conf_ver, version } = region.region_epoch.unwrap_or_default();
+    format!("r{} {range} conf_ver {conf_ver} version {version}", region.id)
+}
+
+/// Formats a region's outline and stores.
+fn saved(region: &Region) -> String {
+    let stores: Vec<String> =
+        region.peers.iter().map(|peer| format!("s{}", peer.store_id)).collect();
+    format!("{} on {}", outline(region), stores.join(" "))
+}
+
+/// Formats a region of the map, with what its leader has reported.
+fn mapped(entry: &pdpb::Region) -> String {
+    let region = entry.region.clone().unwrap_or_default();
+    let Some(leader) = entry.leader else { return saved(&region) };
+    let down = entry.down_peers.iter().filter_map(|down| down.peer);
+    let group = Shape {
+        peers: region.peers.clone(),
+        leader: leader.store_id,
+        pending: entry.pending_peers.iter().map(|peer| peer.store_id).collect(),
+        down: down.map(|peer| peer.store_id).collect(),
+        ..Shape::new(region.id, "", "")
+    };
+    format!("{} on {}", outline(&region), group.members())
 }
 
 impl fmt::Display for Answer {
@@ -80,10 +108,17 @@ impl fmt::Display for Answer {
             Some(error) => write!(f, "refused with {}", error.as_str_name())?,
             None => write!(f, "accepted")?,
         }
-        let but_tail = |region: &&Region| region.id != TAIL;
-        write!(f, "; the map has {}", notation::regions(self.regions().filter(but_tail)))?;
+        // Without the tail, the scheduler shows no regions.
+        match self.map.split_last() {
+            Some((_tail, map)) => {
+                let map: Vec<String> = map.iter().map(mapped).collect();
+                write!(f, "; the map has the tail and [{}]", map.join(", "))?;
+            }
+            None => write!(f, "; the map has lost the tail")?,
+        }
         if !self.regions().eq(&self.disk) {
-            write!(f, "; the disk has {}", notation::regions(self.disk.iter().filter(but_tail)))?;
+            let disk = self.disk.iter().filter(|region| region.id != TAIL);
+            write!(f, "; the disk has [{}]", disk.map(saved).collect::<Vec<_>>().join(", "))?;
         }
         let is_accepted = self.error.is_none();
         for (applies, remark) in [

@@ -3,6 +3,8 @@
 mod admit;
 mod announce;
 mod balance;
+mod balance_leader;
+mod balance_region;
 mod heartbeat;
 mod map;
 mod numbers;
@@ -30,7 +32,8 @@ pub(super) fn tests() -> Vec<Test<Scheduler>> {
         admit::tests(),
         places::tests(),
         replicas::tests(),
-        balance::tests(),
+        balance_region::tests(),
+        balance_leader::tests(),
     ]
     .into_iter()
     .flatten()

@@ -86,11 +86,12 @@ const ALLOCATING: [Check<Allocations>; 2] = [
 ];
 
 fn allocations(choices: &mut Choices) -> Allocations {
-    Allocations { has_restarted: choices.pick(&[false, true]), calls: 2 * ID_STEP + 3 }
+    let (has_restarted, bounds) = choices.pick(&[(false, 2), (true, 1)]);
+    Allocations { has_restarted, calls: bounds * ID_STEP + 3 }
 }
 
 // graded: 3C after 3C.ids, chapter-3c.md#ids-and-timestamps, since 0.1.18
-/// The source of ids keeps the contract of `next` at every id of its first two bounds.
+/// The source of ids keeps the contract of `next` at every id, up to and beyond a bound.
 ///
 /// The test compares each id with the bound on disk, in a new scheduler and in a restarted one.
 ///

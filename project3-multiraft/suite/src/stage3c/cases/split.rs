@@ -9,7 +9,6 @@ use std::fmt;
 use proto::pdpb::{AskBatchSplitRequest, ErrorType, SplitId};
 use sim::failure::Outcome;
 
-use crate::harness::notation;
 use crate::harness::scheduler::cases::check_all;
 use crate::harness::scheduler::cases::{Case, Check, Choices, FIRST_ID, Health, Host, Scene};
 use crate::harness::scheduler::protocol::Scheduler;
@@ -45,10 +44,13 @@ impl Case for Request {
 
     fn describe(&self) -> Vec<String> {
         let known = match self.scene.regions.first() {
-            Some(known) => format!("on {}", known.members()),
-            None => "from before a restart".into(),
+            Some(_) => "from its leader",
+            None => "from before a restart",
         };
-        let show = |shape: &Shape| notation::regions([&shape.region()]);
+        let show = |shape: &Shape| {
+            let Shape { id, version, conf_ver, .. } = shape;
+            format!("r{id} at conf_ver {conf_ver} version {version}, on {}", shape.members())
+        };
         vec![
             format!("the case: the map has {}, {known}", show(self.known())),
             format!(

@@ -188,14 +188,17 @@ fn sick_peers(choices: &mut Choices) -> Look {
 }
 
 fn other_groups(choices: &mut Choices) -> Look {
-    let mut region = eight().on(choices.pick(&[&[1, 2, 3][..], &[1]]));
-    if choices.pick(&[false, true]) {
+    let (voters, has_learner) =
+        choices.pick(&[(&[1, 2, 3][..], false), (&[1], false), (&[1, 2], true)]);
+    let mut region = eight().on(voters);
+    if has_learner {
         region = region.with_learner(5, 700);
     }
-    let (leader, health) =
-        choices.pick(&[(1, Health::Fit), (1, Health::Pending), (4, Health::Fit)]);
+    let (leader, pending) = choices.pick(&[(1, None), (1, Some(4)), (4, None), (4, Some(1))]);
     let mut case = step_and_peer(choices, region.led_from(leader));
-    case.region.set_health(4, health);
+    if let Some(store) = pending {
+        case.region.set_health(store, Health::Pending);
+    }
     choices.require(case.region.votes_on(leader));
     case
 }
