@@ -3,8 +3,8 @@
 //! The result depends on the operator's urgency beside that of the running one, on the region's
 //! leader, and on what is left of the budgets of each store that it changes.
 //!
-//! The balancers are later holes. So the less urgent operators come from the given rules for a store
-//! that is short of space: it gives up its leaderships, and loses its pending learners.
+//! The balancers are later holes. So the less urgent operators come from the given rules for a
+//! store that is short of space: it gives up its leaderships, and loses its pending learners.
 
 use std::fmt;
 
@@ -180,8 +180,8 @@ const ADMITTING: [Check<Admission>; 5] = [
     ),
     Check::new(
         HOLE,
-        "A region has one operator. A running one gives way only to a more urgent one, and then ends \
-         with `Replace`.",
+        "A region has one operator. A running one gives way only to a more urgent one, and then \
+         ends with `Replace`.",
         |(case, answer)| {
             case.running.filter(|_| answer.has_started)?;
             Some(!case.must_wait() && answer.ends == [OperatorStatus::Replace])
@@ -259,7 +259,8 @@ fn second_operator(choices: &mut Choices) -> Admission {
 /// a less urgent one or an equally urgent one, and some budgets are used up. Afterwards, further
 /// operators measure what is left of a budget.
 ///
-/// Hint: the failure names the sentence. Decide first, and change things only after the last refusal.
+/// Hint: the failure names the sentence. Decide first, and change things only after the last
+/// refusal.
 fn every_small_admission_keeps_the_contract(run: &mut World) -> Outcome {
     check_all(run, &ADMITTING, &[second_operator])
 }

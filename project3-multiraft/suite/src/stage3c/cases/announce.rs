@@ -141,8 +141,8 @@ const ANNOUNCING: [Check<Announcement>; 5] = [
     ),
     Check::new(
         HOLE,
-        "Adds a store, or updates a known one. Afterwards the scheduler has the store as announced, \
-         also after a crash",
+        "Adds a store, or updates a known one. Afterwards the scheduler has the store as \
+         announced, also after a crash",
         |(case, answer)| {
             let mut wanted = case.known();
             wanted.retain(|known| known.id != case.store.id);

@@ -1,8 +1,8 @@
 //! The clusters in which the two balancers are checked.
 //!
 //! A choice depends on the stores' conditions and loads, and on two regions: their stores, their
-//! leaders, and whatever may keep them from moving. The checks list all good changes, so they accept
-//! either side of a tie.
+//! leaders, and whatever may keep them from moving. The checks list all good changes, so they
+//! accept either side of a tie.
 
 use proto::metapb::PeerRole;
 use sim::failure::Outcome;

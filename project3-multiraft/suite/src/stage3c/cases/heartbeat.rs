@@ -302,8 +302,9 @@ fn report_between_neighbours(choices: &mut Choices) -> Heartbeat {
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.18
 /// The scheduler keeps the contract of `accept` in every small case.
 ///
-/// The test goes through reports whose version, `conf_ver` and term are below, at and above the known
-/// ones. Their ranges overlap up to two older or newer neighbours, before and after a restart.
+/// The test goes through reports whose version, `conf_ver` and term are below, at and above the
+/// known ones. Their ranges overlap up to two older or newer neighbours, before and after a
+/// restart.
 ///
 /// Hint: the failure names the sentence. Look for a shortcut that skips a comparison or a write.
 fn every_small_report_keeps_the_contract(run: &mut World) -> Outcome {

@@ -1,13 +1,12 @@
 //! The region map on every small case.
 //!
-//! The keys `b` and `d` cut the key space into three parts. Each part is a hole, begins a region, or
-//! continues one. A lookup then depends on whether its keys lie at a border, inside a region or in a
-//! hole, and a `put` on the ids and the ranges that it meets.
+//! The keys `b` and `d` cut the key space into three parts. Each part is a hole, begins a region,
+//! or continues one. A lookup then depends on whether its keys lie at a border, inside a region or
+//! in a hole, and a `put` on the ids and the ranges that it meets.
 
 use proto::pdpb::ScanRegionsRequest;
 use sim::failure::Outcome;
 
-use crate::harness::notation;
 use crate::harness::scheduler::cases::{Case, Check, Choices, Scene, check_all};
 use crate::harness::scheduler::protocol::Scheduler;
 use crate::harness::scheduler::world::{Pd, Shape, TAIL_START, World};
@@ -20,8 +19,12 @@ fn has_keys_in(region: &Shape, start: &[u8], end: &[u8]) -> bool {
         && (end.is_empty() || &region.start[..] < end)
 }
 
+fn show_key(key: &[u8]) -> String {
+    if key == TAIL_START { "TAIL_START".into() } else { sim::failure::show(key) }
+}
+
 fn show(region: &Shape) -> String {
-    format!("r{} {}", region.id, notation::range(&region.start, &region.end))
+    format!("r{} [{}, {})", region.id, show_key(&region.start), show_key(&region.end))
 }
 
 #[derive(Clone, Copy)]
@@ -57,11 +60,11 @@ impl Case for Lookup {
     }
 
     fn describe(&self) -> Vec<String> {
-        let key = sim::failure::show(self.key);
+        let key = show_key(self.key);
         let call = match self.query {
             Query::Find => format!("find({key})"),
             Query::Before => format!("before({key})"),
-            Query::Scan(end) => format!("scan of {}", notation::range(self.key, end)),
+            Query::Scan(end) => format!("scan({key}, {})", show_key(end)),
         };
         let regions: Vec<String> = self.regions().map(show).collect();
         vec![format!("the case: the map has {}", regions.join(", ")), format!("the call: {call}")]
@@ -96,9 +99,9 @@ const LOOKING_UP: [Check<Lookup>; 3] = [
     ),
     Check::new(
         HOLE,
-        "Returns the left neighbour of the region that contains `key`: the region that ends exactly \
-         where that one starts. Returns `None` for the first region, and if there is a hole on \
-         either side of the border.",
+        "Returns the left neighbour of the region that contains `key`: the region that ends \
+         exactly where that one starts. Returns `None` for the first region, and if there is a \
+         hole on either side of the border.",
         |(case, found)| {
             let Query::Before = case.query else { return None };
             let border = case.owner().map(|owner| &owner.start).filter(|start| !start.is_empty());
@@ -108,8 +111,8 @@ const LOOKING_UP: [Check<Lookup>; 3] = [
     ),
     Check::new(
         HOLE,
-        "Returns the regions that have keys in `[start, end)`, in key order. An empty `end` means no \
-         upper bound.",
+        "Returns the regions that have keys in `[start, end)`, in key order. An empty `end` means \
+         no upper bound.",
         |(case, found)| {
             let Query::Scan(end) = case.query else { return None };
             let inside = case.regions().filter(|region| has_keys_in(region, case.key, end));
@@ -215,8 +218,8 @@ fn puts(choices: &mut Choices) -> Puts {
 /// The test goes through maps of up to three regions, with and without holes. Keys lie at the
 /// borders and between them. A new region has a known or a new id, and any range.
 ///
-/// Hint: the failure names the sentence. An empty start key is the smallest key, but an empty end key
-/// is above all keys.
+/// Hint: the failure names the sentence. An empty start key is the smallest key, but an empty end
+/// key is above all keys.
 fn every_small_map_keeps_the_contract(run: &mut World) -> Outcome {
     check_all(run, &LOOKING_UP, &[lookup])?;
     check_all(run, &PUTTING, &[puts])

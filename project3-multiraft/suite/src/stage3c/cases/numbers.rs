@@ -182,8 +182,8 @@ const STAMPING: [Check<Requests>; 3] = [
     }),
     Check::new(
         "3C.tso",
-        "No crash repeats a timestamp: before an answer leaves, the bound that `Tso` relies on is on \
-         disk, under `saved::TSO_BOUND`.",
+        "No crash repeats a timestamp: before an answer leaves, the bound that `Tso` relies on is \
+         on disk, under `saved::TSO_BOUND`.",
         |(_, last)| last.answer.as_ref().ok().map(|stamp| stamp.0.cast_unsigned() < last.bound),
     ),
     Check::new("3C.tso", "Returns the next `count` timestamps of `Tso`.", |(case, last)| {

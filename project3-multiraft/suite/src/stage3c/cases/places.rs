@@ -95,8 +95,8 @@ const PLACING: [Check<Place>; 3] = [
     Check::new(
         "3C.places",
         "Returns true if a new peer may be placed on this store: the store is meant to stay, its \
-         `health` is alive, and its limit allows one more peer. It has not reported itself as busy, \
-         and need not have reported at all.",
+         `health` is alive, and its limit allows one more peer. It has not reported itself as \
+         busy, and need not have reported at all.",
         |(case, answer)| (!case.announces).then(|| answer.is_target == case.is_target()),
     ),
     Check::new(
@@ -153,8 +153,8 @@ fn after_an_announcement(choices: &mut Choices) -> Place {
 // graded: 3C after 3C.places, chapter-3c.md#sources-and-targets, since 0.1.18
 /// A store keeps the contracts of `is_target` and `is_source` in every small case.
 ///
-/// The test goes through all states and healths of a store that is busy, is not, or has not reported.
-/// Its budgets are full or used up, and it may announce itself again.
+/// The test goes through all states and healths of a store that is busy, is not, or has not
+/// reported. Its budgets are full or used up, and it may announce itself again.
 ///
 /// Hint: the failure names the sentence. Each of its conditions holds whatever the others are.
 fn every_small_place_keeps_the_contract(run: &mut World) -> Outcome {

@@ -143,7 +143,10 @@ const HOLE: &str = "3C.plan";
 const PLANNING: [Check<Proposal>; 6] = [
     Check::new(HOLE, "No new peer has a vote before it has the data.", |(case, plan)| {
         case.goal.as_ref()?;
-        let gives_early_vote = |(step, before): (&Step, &Shape)| matches!(*step, Step::AddPeer(store, _) if before.peer_on(store).is_none());
+        let gives_early_vote = |(step, before): (&Step, &Shape)| match *step {
+            Step::AddPeer(store, _) => before.peer_on(store).is_none(),
+            _ => false,
+        };
         Some(!plan.steps.iter().zip(&plan.groups).any(gives_early_vote))
     }),
     Check::new(
@@ -158,8 +161,8 @@ const PLANNING: [Check<Proposal>; 6] = [
     ),
     Check::new(
         HOLE,
-        "The region is never without a leader. Leadership moves only on request or if it must, to a \
-         peer that can lead.",
+        "The region is never without a leader. Leadership moves only on request or if it must, to \
+         a peer that can lead.",
         |(case, plan)| {
             let goal = case.goal.as_ref()?;
             let failed = plan.steps.get(plan.groups.len() - 1);
@@ -288,7 +291,8 @@ fn several_changes(choices: &mut Choices) -> Proposal {
 /// A proposal keeps the contract of `steps` in every small case.
 ///
 /// The test goes through proposals of one to three changes, for groups of one to four voters. Some
-/// followers are pending or down, and there may be a learner. Impossible changes must only not panic.
+/// followers are pending or down, and there may be a learner. Impossible changes must not cause a
+/// panic.
 ///
 /// Hint: the failure names the sentence. Note which peer leads after each of your steps.
 fn every_small_plan_keeps_the_contract(run: &mut World) -> Outcome {

@@ -7,7 +7,7 @@
 //!
 //! - A voter may be replaced by a move, or by an addition and a later removal.
 //! - Of two needed voters on a lost and on a leaving store, either may be replaced first.
-//! - Two voters on leaving stores may be compared by their stores alone, or first by health and role.
+//! - Two voters on leaving stores may be ranked by their stores alone, or by health and role first.
 
 use sim::failure::Outcome;
 
@@ -209,8 +209,8 @@ const REPAIRING: [Check<Patrol>; 10] = [
     ),
     Check::new(
         HOLE,
-        "One repair after the other leads to exactly `max_replicas` voters, no learner, and no peer \
-         on a store that is lost or leaving. This holds for the tail, too.",
+        "One repair after the other leads to exactly `max_replicas` voters, no learner, and no \
+         peer on a store that is lost or leaving. This holds for the tail, too.",
         |(case, repair)| {
             let can_grow = case.lacking() > 0 && case.0.targets(case.region()).next().is_some();
             let can_shrink = case.voters().count() > case.wanted();

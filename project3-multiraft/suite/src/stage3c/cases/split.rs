@@ -1,7 +1,7 @@
 //! The ids for a split on every small case.
 //!
-//! The result depends on the request's epoch beside the known one, on its peers, and on the number of
-//! new regions.
+//! The result depends on the request's epoch beside the known one, on its peers, and on the number
+//! of new regions.
 
 use std::collections::BTreeSet;
 use std::fmt;

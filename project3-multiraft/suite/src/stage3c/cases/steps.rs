@@ -108,8 +108,8 @@ const HOLE: &str = "3C.steps";
 const LOOKING: [Check<Look>; 5] = [
     Check::new(
         HOLE,
-        "A peer that is added or promoted counts only if it is this step's peer and is not pending. \
-         It needs a vote only if the step gives it one.",
+        "A peer that is added or promoted counts only if it is this step's peer and is not \
+         pending. It needs a vote only if the step gives it one.",
         |(case, answer)| {
             let is_shown = is_done(case.step, &case.region);
             // Whether the next step can rely on a peer that is down is left open.

@@ -100,8 +100,8 @@ fn rows(sizes: &[usize]) -> Vec<Row> {
     rows
 }
 
-/// Replaces the values of a failing row by plainer ones, as long as it still fails. Returns the last
-/// failure.
+/// Replaces the values of a failing row by plainer ones, as long as it still fails. Returns the
+/// last failure.
 fn simplify(
     mut row: Row,
     mut failure: Failure,

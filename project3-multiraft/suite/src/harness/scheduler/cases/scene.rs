@@ -1,7 +1,7 @@
 //! A small cluster at one moment: its stores, its regions, and perhaps a running operator.
 //!
-//! The scheduler starts on a disk with the stores, and hears from them 700 seconds later. So a store
-//! that stays silent is lost, and a region that is only on the disk has no known leader.
+//! The scheduler starts on a disk with the stores, and hears from them 700 seconds later. So a
+//! store that stays silent is lost, and a region that is only on the disk has no known leader.
 
 use std::collections::BTreeMap;
 
@@ -268,7 +268,10 @@ impl Scene {
             (b"bootstrapped".to_vec(), 1_u64.to_be_bytes().to_vec()),
             (b"id_bound".to_vec(), FIRST_ID.to_be_bytes().to_vec()),
         ]);
-        for (id, host) in self.stores() {
+        // A store that is up and has only announced itself is new.
+        let is_new =
+            |host: Host| host.state == StoreState::Up && host.report == Report::Announcement;
+        for (id, host) in self.stores().filter(|&(_, host)| !is_new(host)) {
             let store = Store { state: host.state.into(), ..store(id) };
             disk.insert(key(b"store/", id), store.encode_to_vec());
         }
