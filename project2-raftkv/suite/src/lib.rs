@@ -8,6 +8,9 @@
 //!   bytes that the stores send, write and answer. They inject faults, and checkers verify the
 //!   results.
 //!
+//! The modules `cases` in `unit` and `scripted` tell no story. They check the sentences of the
+//! holes' contracts on every small case.
+//!
 //! [`harness`] has the protocols and the benches.
 //!
 //! The doc comment of a test begins with the rule that it checks. The rest explains a failure.

@@ -3,6 +3,7 @@
 //! You can skip this folder. The graded tests are in the folders of the stages.
 
 pub mod call_log;
+pub(crate) mod cases;
 pub mod config;
 pub mod dialect;
 pub mod scripted;

@@ -216,6 +216,11 @@ impl<'w, 'a> Subjects<'w, 'a> {
         Ok(Subjects { run, link, calls: None })
     }
 
+    /// Begins a case in this state. A failure shows only the calls from here on.
+    pub fn begin_case(&mut self, state: impl Into<String>) {
+        self.calls = Some(CallLog::new(state));
+    }
+
     pub fn peer(&mut self, input: ToPeer) -> Outcome<Report> {
         self.ask(Input::Peer(input))
     }

@@ -271,9 +271,40 @@ impl<'w, 'a> Bench<'w, 'a> {
         &mut self.run.rng
     }
 
+    /// Begins a case in this state. A failure shows only the calls from here on.
+    pub(crate) fn begin_case(&mut self, state: impl Into<String>) {
+        self.calls = CallLog::new(state);
+    }
+
+    /// Returns the calls that a failure would show now.
+    pub(crate) fn case(&self) -> Vec<String> {
+        self.calls.facts()
+    }
+
+    /// Replaces the calls that a failure shows, until the next input.
+    pub(crate) fn describe_case(&mut self, lines: Vec<String>) {
+        self.run.describe_state(lines);
+    }
+
+    /// Commits these operations to the log's file without a sync, which takes less time.
+    pub(crate) fn write_log(&mut self, ops: Vec<Op>) -> Outcome {
+        self.done(Input::Commit { ops, sync: false })
+    }
+
+    /// Returns the number of times that the last input has synced this file.
+    pub(crate) fn syncs(&self, file: File) -> usize {
+        self.last_ops.iter().filter(|(of, op)| *of == file && matches!(op, DiskOp::Sync)).count()
+    }
+
     /// Starts the parts again on these files.
     pub fn restart_on(&mut self, disks: [Vec<u8>; 2]) -> Outcome {
         self.link = self.run.start()?;
+        self.reopen(disks)
+    }
+
+    /// Like [`Bench::restart_on`], but keeps the subject, because each launch in a class starts a
+    /// sandbox. The subject drops all of its parts.
+    pub(crate) fn reopen(&mut self, disks: [Vec<u8>; 2]) -> Outcome {
         self.has_peer = false;
         self.disks = disks.clone().map(DiskImage::of);
         let [kv, log] = disks;

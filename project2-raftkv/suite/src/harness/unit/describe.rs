@@ -112,11 +112,13 @@ fn op(op: &Op) -> String {
     }
 }
 
-fn raft_state(State { term, vote, commit, last }: &State) -> String {
+/// Formats a raft state: `term=6 vote=0 commit=5 last=7`.
+pub(crate) fn raft_state(State { term, vote, commit, last }: &State) -> String {
     format!("term={term} vote={vote} commit={commit} last={last}")
 }
 
-fn apply_state(ApplyState { applied, truncated, commit }: &ApplyState) -> String {
+/// Formats an apply state: `applied=7 truncated=5@5 commit=7@6`.
+pub(crate) fn apply_state(ApplyState { applied, truncated, commit }: &ApplyState) -> String {
     let place = |(index, term): &(u64, u64)| format!("{index}@{term}");
     format!("applied={applied} truncated={} commit={}", place(truncated), place(commit))
 }

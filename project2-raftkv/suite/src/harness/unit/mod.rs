@@ -7,7 +7,7 @@
 //! - `describe`: the calls and states that a failure shows.
 
 pub mod bench;
-pub(super) mod describe;
+pub(crate) mod describe;
 pub mod leader;
 pub mod messages;
 pub mod protocol;

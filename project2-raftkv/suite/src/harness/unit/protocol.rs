@@ -108,7 +108,7 @@ impl std::fmt::Display for Header {
 }
 
 /// An input from the judge.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Input {
     /// Open the two files with these contents. Empty ones are created.
     Open {

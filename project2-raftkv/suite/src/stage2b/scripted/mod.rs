@@ -1,5 +1,6 @@
 //! Stage 2B: the work that its parts pass on, and that later stages rely on.
 
+mod cases;
 mod errors;
 mod peer;
 mod reads;
@@ -11,5 +12,8 @@ use crate::harness::scripted::Handoff;
 
 /// Returns the tests, in course order.
 pub fn tests() -> Vec<Test<Handoff>> {
-    [peer::tests(), reads::tests(), store::tests(), errors::tests()].into_iter().flatten().collect()
+    [peer::tests(), reads::tests(), store::tests(), errors::tests(), cases::tests()]
+        .into_iter()
+        .flatten()
+        .collect()
 }

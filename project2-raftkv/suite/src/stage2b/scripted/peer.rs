@@ -32,7 +32,7 @@ fn ours(entry: Entry) -> Entry {
 }
 
 /// Describes the result of an entry, for failure texts.
-fn describe(result: &Result<ByteBuf, Refused>) -> String {
+pub(super) fn describe(result: &Result<ByteBuf, Refused>) -> String {
     let response = match result {
         Ok(bytes) => RaftCmdResponse::decode(&bytes[..]).unwrap_or_default(),
         Err(refused) => return format!("{refused:?}"),

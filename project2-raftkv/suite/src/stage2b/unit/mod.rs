@@ -1,6 +1,7 @@
 //! Stage 2B, one part at a time. Each hole has its own tests, which pass before a whole store runs.
 
 mod apply;
+mod cases;
 mod check;
 mod log;
 mod outcome;
@@ -28,6 +29,7 @@ pub fn tests() -> Vec<Test<Parts>> {
         apply::tests(),
         outcome::tests(),
         read::tests(),
+        cases::tests(),
     ]
     .into_iter()
     .flatten()

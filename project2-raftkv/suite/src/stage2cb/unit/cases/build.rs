@@ -1,0 +1,172 @@
+//! A snapshot depends on which column families have data, on the size of its parts, and on the apply
+//! state.
+
+use proto::eraftpb::Snapshot;
+use proto::raft_serverpb::RaftSnapshotData;
+use serde_bytes::ByteBuf;
+use sim::contract::{Check, Checks};
+use sim::failure::Outcome;
+
+use crate::harness::cases::Place;
+use crate::harness::unit::bench::{Bench, INIT, Tester};
+use crate::harness::unit::describe::{apply_state, raft_state};
+use crate::harness::unit::messages::put_engine_keys;
+use crate::harness::unit::protocol::{ApplyState, Dump, Entry, Input, Parts, show_pairs};
+use crate::stage2cb::unit::build::{label, pairs};
+
+holes::graded_tests!(Parts);
+
+pub(super) const FAMILIES: [&str; 3] = ["default", "lock", "write"];
+
+/// The bytes of a part before its body: its number, the number of parts, and a checksum.
+const PART_HEADER: usize = 12;
+
+/// Returns an entry that sets these engine keys in each of these column families.
+pub(super) fn fill((index, term): Place, families: &[&str], keys: &[&str], value: &str) -> Entry {
+    let puts: Vec<_> =
+        families.iter().flat_map(|family| keys.iter().map(|key| (*family, *key, value))).collect();
+    put_engine_keys(index, term, &puts)
+}
+
+/// One call of `build`, with the state of its peer.
+pub(super) struct Built {
+    members: u64,
+    pub(super) peer: Dump,
+    pub(super) snapshot: Snapshot,
+    pub(super) data: RaftSnapshotData,
+    pub(super) parts: Vec<ByteBuf>,
+}
+
+impl Built {
+    pub(super) fn new(
+        bench: &mut Bench<'_, '_>,
+        members: u64,
+        part_bytes: usize,
+    ) -> Outcome<Built> {
+        let peer = bench.dump()?;
+        bench.begin_case(format!("peer 1 of {members}: {}", show_peer(&peer)));
+        let (snapshot, data) = label(&bench.build(part_bytes)?)?;
+        Ok(Built { members, peer, snapshot, data, parts: bench.parts()? })
+    }
+
+    /// Returns the bodies of one column family together.
+    fn file(&self, family: u8) -> Vec<u8> {
+        let bodies = self.parts.iter().filter_map(|part| part.get(PART_HEADER..));
+        bodies.filter(|body| body.first() == Some(&family)).collect::<Vec<_>>().concat()
+    }
+
+    pub(super) fn size(&self) -> u64 {
+        (0..3).map(|family| self.file(family).len() as u64).sum()
+    }
+
+    /// Returns the number of parts that each part states.
+    fn stated_counts(&self) -> Vec<usize> {
+        let count = |part: &ByteBuf| Some(u32::from_be_bytes(part.get(4..8)?.try_into().ok()?));
+        self.parts.iter().map(|part| count(part).unwrap_or(0) as usize).collect()
+    }
+
+    fn show(&self) -> String {
+        let metadata = self.snapshot.metadata.clone().unwrap_or_default();
+        let files = self.data.meta.clone().unwrap_or_default().cf_files;
+        let files: Vec<String> =
+            files.iter().map(|file| format!("{}={}", file.cf, file.size)).collect();
+        format!(
+            "the label has {}@{}, the voters {:?}, file_size={} and the sizes [{}]; the {} parts \
+             state the counts {:?}, and their bodies have {:?} bytes for each column family",
+            metadata.index,
+            metadata.term,
+            metadata.conf_state.unwrap_or_default().voters,
+            self.data.file_size,
+            files.join(" "),
+            self.parts.len(),
+            self.stated_counts(),
+            [0, 1, 2].map(|family| self.file(family).len()),
+        )
+    }
+}
+
+/// Formats all state of a peer in `kv.redb`.
+pub(super) fn show_peer(peer: &Dump) -> String {
+    let apply = peer.apply.as_ref().map_or("no apply state".into(), apply_state);
+    let copy = peer.copy.as_ref().map_or("none".into(), raft_state);
+    let (state, staged, data) = (&peer.peer, peer.staged, show_pairs(&peer.pairs));
+    format!("{state}, {apply}, the copy: {copy}, {staged} staged parts, the data [{}]", data.trim())
+}
+
+const CHECKS: [Check<Built>; 5] = [
+    Check::new("2CB.snap_build", "The label and the parts describe one moment", |call| {
+        Some(pairs(&call.parts).as_ref() == Some(&call.peer.pairs))
+    }),
+    Check::new(
+        "2CB.snap_build",
+        "Its `SnapshotMetadata` has the members, and the index and term of the last applied entry.",
+        |call| {
+            let metadata = call.snapshot.metadata.clone().unwrap_or_default();
+            let mut voters = metadata.conf_state.unwrap_or_default().voters;
+            voters.sort_unstable();
+            let has_members = voters.into_iter().eq(1..=call.members);
+            Some(has_members && (metadata.index, metadata.term) == call.peer.apply?.commit)
+        },
+    ),
+    Check::new(
+        "2CB.snap_build",
+        "Its data is an encoded `RaftSnapshotData` with the region, the `VERSION`, and the total \
+         size of all bodies as `file_size`.",
+        |call| {
+            let peers = call.data.region.as_ref().map(|region| region.peers.len() as u64);
+            let has_size = call.data.file_size == call.size();
+            Some(peers == Some(call.members) && call.data.version != 0 && has_size)
+        },
+    ),
+    Check::new(
+        "2CB.snap_build",
+        "one `SnapshotCfFile` for each of `DATA_CFS`, in this order. Each has the name, and the \
+         size and CRC-32 (`crc32fast`) of the bodies together.",
+        |call| {
+            let files = call.data.meta.clone().unwrap_or_default().cf_files;
+            let stated = files.iter().map(|file| (file.cf.as_str(), file.size, file.checksum));
+            Some(stated.eq(FAMILIES.into_iter().zip(0..).map(|(name, family)| {
+                let file = call.file(family);
+                (name, file.len() as u64, crc32fast::hash(&file))
+            })))
+        },
+    ),
+    Check::new("2CB.snap_build", "Each part states the number of parts", |call| {
+        Some(call.stated_counts().iter().all(|count| *count == call.parts.len()))
+    }),
+];
+
+// graded: 2CB after 2CB.snap_build, chapter-2c.md#building-a-snapshot, since 0.1.18
+/// A snapshot and its label keep the contract, in every small case.
+///
+/// The test goes through regions with data in none, some or all column families, in one part or in
+/// several. Their logs are truncated up to an older entry, or up to the applied one.
+///
+/// Hint: the label must describe exactly the bodies that `next_body` returns, even an empty one.
+fn every_small_snapshot_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
+    let mut checks = Checks::new(&CHECKS);
+    let mut bench = Bench::new(run)?;
+    let mut count = 0;
+    // A region gains the column families one by one. These orders pass through all subsets.
+    let orders: [(u64, &[&str]); 3] =
+        [(3, &["default", "lock", "write"]), (1, &["lock", "write"]), (3, &["write", "default"])];
+    for (members, families) in orders {
+        bench.reopen([Vec::new(), Vec::new()])?;
+        bench.done(Input::Create((1..=members).collect()))?;
+        bench.open()?;
+        for filled in 0..=families.len() {
+            let last = (INIT.0 + 1 + filled as u64, 6);
+            bench.apply(vec![fill(last, &families[..filled], &["pa", "ra", "rb", "xa"], "1")])?;
+            for truncated in [INIT, last] {
+                let state = ApplyState { applied: last.0, truncated, commit: last };
+                bench.done(Input::PutApplyState(state))?;
+                for part_bytes in [1 << 20, 20, 1] {
+                    count += 1;
+                    let call = Built::new(&mut bench, members, part_bytes)?;
+                    checks.judge(&call, || call.show())?;
+                }
+            }
+        }
+    }
+    checks.finish(count)
+}
