@@ -118,6 +118,9 @@ pub(crate) struct History {
     pub(crate) node: Image,
     /// The state that the operations of all rounds have written.
     pub(crate) written: Image,
+    /// The commit index that they have written, and the node's before the last call.
+    pub(crate) written_commit: u64,
+    pub(crate) earlier_commit: u64,
     /// The state at the start, and after each round that has needed a write.
     pub(crate) images: Vec<Image>,
     /// The number of writes that are done and reported.
@@ -187,7 +190,13 @@ impl History {
     /// Notes the result of a call.
     pub(super) fn observe(&mut self, function: Function, round: Round) {
         self.sent = opened(&round.sent).into_iter().filter_map(|sent| sent.message).collect();
-        round.ops.iter().for_each(|op| self.written.write(op));
+        for op in &round.ops {
+            self.written.write(op);
+            if let Op::State(_, state) = op {
+                self.written_commit = state.commit;
+            }
+        }
+        self.earlier_commit = self.round.commit;
         self.needs_write = function == Function::HandleReady && self.node != *self.taken();
         if self.needs_write {
             self.images.push(self.node.clone());
@@ -227,7 +236,8 @@ impl History {
         let mut parts = vec![show(&self.round.sent)];
         if self.needs_write {
             let ready = ready.map_or("none".into(), |number| number.to_string());
-            parts.push(format!("written: {}, sync={sync} ready={ready}", self.written.show()));
+            let (written, commit) = (self.written.show(), self.written_commit);
+            parts.push(format!("written: {written} commit={commit}, sync={sync} ready={ready}"));
         }
         if !apply.is_empty() {
             let places: Vec<Place> = apply.iter().map(|entry| (entry.index, entry.term)).collect();

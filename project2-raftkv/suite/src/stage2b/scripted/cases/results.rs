@@ -25,7 +25,8 @@ struct Case {
     kinds: Vec<Kind>,
     /// The type of the task's only entry, if that is a change of members.
     change: Option<EntryType>,
-    /// The position of the entry whose proposer is watched. Without one, no entry has a proposer.
+    /// The position of the entry whose proposer is watched. A confirmed read then waits for the
+    /// task, too. Without a position, no client waits.
     proposer: Option<usize>,
     /// True if `answer` gets the results before `on_applied` is called, as it does for most writes.
     answers_first: bool,
@@ -44,6 +45,8 @@ struct Call {
     applied: Report,
     /// The answers to the watched proposer.
     answers: Vec<&'static str>,
+    /// The number of reads that were granted before `on_applied`.
+    granted_early: usize,
     /// The report of `on_applied`, once it was called.
     finished: Option<Report>,
 }
@@ -80,7 +83,7 @@ impl Call {
     }
 
     fn show(&self) -> String {
-        let Some(Report { outcomes, node_applied, .. }) = &self.finished else {
+        let Some(Report { outcomes, node_applied, granted, .. }) = &self.finished else {
             let Report { outcomes, written, .. } = &self.applied;
             let responses = self.seen_responses().join(", ");
             return format!(
@@ -89,11 +92,15 @@ impl Call {
         };
         let node = node_applied.map_or("no index".into(), |index| format!("the index {index}"));
         let answers = self.answers.join(", ");
-        format!("the proposer gets [{answers}]; the outcomes are {outcomes:?}; the node has {node}")
+        format!(
+            "the proposer gets [{answers}]; the outcomes are {outcomes:?}; the node has {node}; \
+             reads granted before `on_applied`: {}, and in it: {granted}",
+            self.granted_early
+        )
     }
 }
 
-const CHECKS: [Check<Call>; 6] = [
+const CHECKS: [Check<Call>; 7] = [
     Check::new(
         "2B.apply",
         "A refusal is that entry's result ... The response has the entry's term, and either the \
@@ -123,6 +130,15 @@ const CHECKS: [Check<Call>; 6] = [
     Check::new("2B.applied", "`Peer::applied` and the node both know the applied index.", |call| {
         Some(call.finished.as_ref()?.node_applied == Some(call.last))
     }),
+    Check::new(
+        "2B.applied",
+        "Readers must wait for `Peer::on_applied`. ... Afterwards no proposer of `result.entries` \
+         and no confirmed read waits for these entries.",
+        |call| {
+            call.answer?;
+            Some(call.granted_early == 0 && call.finished.as_ref()?.granted == 1)
+        },
+    ),
 ];
 
 /// Returns the cases with a proposer, and then the others.
@@ -151,12 +167,14 @@ fn cases() -> Vec<Case> {
     cases
 }
 
-/// Runs a case whose entries follow `last`, and moves `last` to the end of them.
+/// Runs a case whose entries follow `last`, and moves `last` to the end of them. `reads` counts
+/// the calls of `read_index`.
 fn run_case(
     subjects: &mut Subjects<'_, '_>,
     checks: &mut Checks<'_, Call>,
     case: &Case,
     last: &mut Place,
+    reads: &mut usize,
 ) -> Outcome {
     let first = last.0 + 1;
     let mut call = Call::default();
@@ -176,8 +194,14 @@ fn run_case(
         entries.push(kind.entry(*last, TARGET));
     }
     call.last = last.0;
-    let proposer =
-        case.proposer.map(|at| format!("; a proposer waits for entry {}", first + at as u64));
+    if case.proposer.is_some() {
+        subjects.peer(ToPeer::Read)?;
+        subjects.peer(ToPeer::Confirm { request: *reads, index: last.0 })?;
+        *reads += 1;
+    }
+    let proposer = case.proposer.map(|at| {
+        format!("; a proposer waits for entry {}, and a read for {}", first + at as u64, last.0)
+    });
     subjects.begin_case(format!(
         "applied={}; an admin command's outcome is the applied index that it sees{}{}",
         first - 1,
@@ -191,7 +215,8 @@ fn run_case(
     checks.judge(&call, || call.show())?;
     let mut answers = Vec::new();
     if case.answers_first {
-        answers = subjects.peer(ToPeer::Answer)?.answers;
+        let report = subjects.peer(ToPeer::Answer)?;
+        (answers, call.granted_early) = (report.answers, report.granted);
     }
     let finished = subjects.peer(ToPeer::Applied)?;
     let answers = answers.iter().chain(&finished.answers);
@@ -200,11 +225,11 @@ fn run_case(
     checks.judge(&call, || call.show())
 }
 
-// graded: 2B after 2B.applied, chapter-2b.md#apply, since 0.1.18
-/// The results of a task reach its proposers, its node and its store, in every small case.
+// graded: 2B after 2B.read, chapter-2b.md#apply, since 0.1.18
+/// The results of a task reach its clients, its node and its store, in every small case.
 ///
 /// The test goes through tasks of up to three entries: empty ones, writes, admin commands and
-/// refused ones. A proposer waits for each position in turn.
+/// refused ones. A proposer waits for each position in turn, and a read for the last one.
 ///
 /// Hint: the failure names the hole and the sentence. Does a refused or an empty entry, or a result
 /// without entries, make your code skip something?
@@ -213,6 +238,9 @@ fn every_small_result_is_passed_on(run: &mut Tester<'_>) -> Outcome {
     let mut subjects = Subjects::new(run)?;
     let cases = cases();
     let mut last = (INIT.0, TERM);
-    cases.iter().try_for_each(|case| run_case(&mut subjects, &mut checks, case, &mut last))?;
+    let mut reads = 0;
+    for case in &cases {
+        run_case(&mut subjects, &mut checks, case, &mut last, &mut reads)?;
+    }
     checks.finish(cases.len())
 }

@@ -209,7 +209,7 @@ impl Follower<'_, '_> {
 ///
 /// Hint: each kind of work is independent of the others. Only the commit waits for a running one.
 fn every_small_round_keeps_the_contracts(run: &mut Tester<'_>) -> Outcome {
-    const LAST: u64 = 150;
+    const LAST: u64 = 300;
     let mut checks = Checks::new(&CHECKS);
     let mut subjects = Subjects::new(run)?;
     let log = (INIT.0 + 1..=LAST).map(|index| put(index, 6, &[("a", "1")])).collect();
@@ -217,11 +217,14 @@ fn every_small_round_keeps_the_contracts(run: &mut Tester<'_>) -> Outcome {
     subjects.store(ToStore::Settle)?;
     let mut follower = Follower { subjects, last: LAST, commit: INIT.0, now: 0 };
 
-    let mut rounds: Vec<Vec<Event>> = EVENTS.map(|event| vec![event]).into();
-    for (position, &first) in EVENTS.iter().enumerate() {
-        rounds.extend(EVENTS[position + 1..].iter().map(|&second| vec![first, second]));
+    let mut rounds = vec![Vec::new()];
+    for event in EVENTS {
+        let with_event: Vec<_> =
+            rounds.iter().map(|events| [&events[..], &[event]].concat()).collect();
+        rounds.extend(with_event);
     }
-    rounds.extend([vec![Event::Read, Event::Read], EVENTS[..4].into(), EVENTS.into()]);
+    rounds.extend(EVENTS.map(|event| vec![event, event]));
+    rounds.sort_by_key(Vec::len);
     let states = [Data::Synced, Data::Unsynced, Data::Committing, Data::Syncing];
     for events in &rounds {
         for data in states {

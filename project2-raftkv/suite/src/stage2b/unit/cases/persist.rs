@@ -132,8 +132,8 @@ const CHECKS: [Check<Call>; 3] = [
     ),
 ];
 
-/// Returns the cases: each change alone, and the pairs of changes that have either entries or a
-/// hard state. The flag is true if the batch is written after that change.
+/// Returns the cases: each change alone, and after each change that has either entries or a hard
+/// state. The flag is true if the batch is written after that change.
 fn cases() -> Vec<Vec<(Change, bool)>> {
     let mut changes = Vec::new();
     for (replaced, added) in [(0, 0), (0, 1), (1, 1), (2, 1), (1, 2)] {
@@ -143,8 +143,8 @@ fn cases() -> Vec<Vec<(Change, bool)>> {
     }
     changes.retain(|change| change.added > 0 || change.news != News::Nothing);
     let mut cases: Vec<_> = changes.iter().map(|&change| vec![(change, true)]).collect();
-    changes.retain(|change| change.added == 0 || change.news == News::Nothing);
-    for &first in &changes {
+    let is_simple = |change: &&Change| change.added == 0 || change.news == News::Nothing;
+    for &first in changes.iter().filter(is_simple) {
         for &second in &changes {
             cases.extend([true, false].map(|is_written| vec![(first, is_written), (second, true)]));
         }

@@ -37,7 +37,9 @@ fn durable_index(history: &History) -> u64 {
 
 const CHECKS: [Check<History>; 10] = [
     Check::new("2B.ready", "Its entries and hard state reach the log.", |history| {
-        Some(of(history, Function::HandleReady)?.written == history.node)
+        // A new commit index may wait for the next write.
+        let has_commit = !history.needs_write || history.written_commit >= history.earlier_commit;
+        Some(of(history, Function::HandleReady)?.written == history.node && has_commit)
     }),
     Check::new(
         "2B.ready",
@@ -158,11 +160,15 @@ fn pairs(start: &[Step], inputs: &[Step], gaps: &[&[Step]]) -> Vec<Vec<Step>> {
 /// Hint: the failure names the hole and the sentence. Write down `self.unpersisted` after each call.
 fn every_small_ready_keeps_the_contracts(run: &mut Tester<'_>) -> Outcome {
     let unfinished = [EXTENDS, Ready, EXTENDS, Ready];
+    let waiting = [EXTENDS, Ready, Commits, Ready];
+    let replacing = [EXTENDS, EXTENDS, Ready, REPLACES, Ready];
     let of_leader = [Proposes, Acknowledges, REPLACES, Votes];
     let established = [ELECTION, &[Syncs, Acknowledges, Ready]].concat();
     let restarted = [
         pairs(&[], &OF_FOLLOWER, &GAPS),
         pairs(&unfinished, &OF_FOLLOWER[..7], &GAPS),
+        pairs(&waiting, &OF_FOLLOWER[..7], &GAPS[..2]),
+        pairs(&replacing, &OF_FOLLOWER[..7], &GAPS[..2]),
         pairs(ELECTION, &of_leader, &GAPS),
     ];
     let new = [pairs(&[], &OF_FOLLOWER, &GAPS[..1]), pairs(&established, &of_leader, &GAPS)];

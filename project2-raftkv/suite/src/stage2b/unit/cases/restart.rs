@@ -32,6 +32,8 @@ struct Files {
     state: Option<State>,
     entries: Vec<Entry>,
     apply: ApplyState,
+    /// False if `kv.redb` is new, and so lacks `apply`.
+    has_data: bool,
     copy: Option<State>,
 }
 
@@ -43,13 +45,14 @@ impl Files {
     /// Returns the raft state that counts, or `None` if no crash can leave these files.
     fn valid_state(&self) -> Option<State> {
         let state = if self.has_newer_copy() { self.copy } else { self.state };
-        state.filter(|state| self.apply.applied <= state.last)
+        state.filter(|state| self.has_data && self.apply.applied <= state.last)
     }
 
     fn show(&self) -> String {
         let state = self.state.as_ref().map_or("no state".into(), raft_state);
         let copy = self.copy.as_ref().map_or("none".into(), raft_state);
-        let (entries, apply) = (describe::entries(&self.entries), apply_state(&self.apply));
+        let entries = describe::entries(&self.entries);
+        let apply = if self.has_data { apply_state(&self.apply) } else { "no apply state".into() };
         format!("the log has {state} {entries}; the data has {apply}; the copy: {copy}")
     }
 }
@@ -133,7 +136,9 @@ const CHECKS: [Check<Call>; 5] = [
 
 /// Returns the files that have this data, with each log.
 fn with_each_log(apply: ApplyState, copy: Option<State>) -> Vec<Files> {
-    let mut all = vec![Files { state: None, entries: Vec::new(), apply, copy }];
+    let first_state = Some(State { term: INIT.1, vote: 0, commit: INIT.0, last: INIT.0 });
+    let mut all = vec![Files { state: None, entries: Vec::new(), apply, has_data: true, copy }];
+    all.push(Files { state: first_state, ..all[0].clone() });
     for last in [5, 7, 8, 10] {
         for commit in [5, 7, 8, 10].into_iter().filter(|commit| *commit <= last) {
             let is_before_snapshot = copy.is_some_and(|copy| commit < copy.commit);
@@ -145,11 +150,17 @@ fn with_each_log(apply: ApplyState, copy: Option<State>) -> Vec<Files> {
             let other = if is_before_snapshot { (6, 2) } else { (8, 0) };
             for (term, vote) in [(COPY.term, COPY.vote), other] {
                 let state = Some(State { term, vote, commit, last });
-                all.push(Files { state, entries: entries.clone(), apply, copy });
+                all.push(Files { state, entries: entries.clone(), apply, has_data: true, copy });
             }
         }
     }
     all
+}
+
+fn write_log(bench: &mut Bench<'_, '_>, region: u64, files: &Files) -> Outcome {
+    let mut ops = vec![Op::Clear(region), Op::Append(region, files.entries.clone())];
+    ops.extend(files.state.map(|state| Op::State(region, state)));
+    bench.write_log(ops)
 }
 
 fn open(bench: &mut Bench<'_, '_>, files: &Files) -> Outcome<Call> {
@@ -183,8 +194,19 @@ fn open(bench: &mut Bench<'_, '_>, files: &Files) -> Outcome<Call> {
 /// Hint: first decide whether the copy or the log's state counts. Compare the data with that one.
 fn every_small_restart_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
     let mut checks = Checks::new(&CHECKS);
-    let mut bench = Bench::region(run, 3)?;
+    let mut bench = Bench::new(run)?;
     let mut count = 0;
+    for files in with_each_log(ApplyState { applied: INIT.0, truncated: INIT, commit: INIT }, None)
+    {
+        count += 1;
+        let files = Files { has_data: false, ..files };
+        // Without a stored region, the adapter opens one with the id 0.
+        write_log(&mut bench, 0, &files)?;
+        bench.begin_case(files.show());
+        let call = open(&mut bench, &files)?;
+        checks.judge(&call, || call.show())?;
+    }
+    bench.done(Input::Create(vec![1, 2, 3]))?;
     // A copy stays in the file, so the cases without one come first.
     let without_copy = [(5, 5), (7, 5), (7, 7), (8, 7)].map(|indexes| (indexes, None));
     let with_copy = [(8, 8), (9, 8), (10, 9)].map(|indexes| (indexes, Some(COPY)));
@@ -196,9 +218,7 @@ fn every_small_restart_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
         }
         for mut files in with_each_log(apply, copy) {
             count += 1;
-            let mut ops = vec![Op::Clear(REGION), Op::Append(REGION, files.entries.clone())];
-            ops.extend(files.state.map(|state| Op::State(REGION, state)));
-            bench.write_log(ops)?;
+            write_log(&mut bench, REGION, &files)?;
             for note in ["", "after an earlier start, "] {
                 bench.begin_case(format!("{note}{}", files.show()));
                 let call = open(&mut bench, &files)?;

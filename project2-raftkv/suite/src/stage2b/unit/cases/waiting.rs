@@ -182,6 +182,7 @@ fn every_small_request_is_answered(run: &mut Tester<'_>) -> Outcome {
         &[Expires],
         write,
         &[AppliesOne],
+        &[Proposes, Ready, Syncs, Acknowledges, ConfirmsOldest, Ready],
     ];
     let end =
         [COMMIT, &[ConfirmsOldest, Ready, AppliesOne, ConfirmsNewest, Ready, Applies]].concat();

@@ -136,6 +136,12 @@ const CHECKS: [Check<Built>; 5] = [
     }),
 ];
 
+const REFUSALS: [Check<bool>; 1] = [Check::new(
+    "2CB.snap_build",
+    "Also fails ... if the peer is not `Normal`, because its data is then incomplete.",
+    |is_refused| Some(*is_refused),
+)];
+
 // graded: 2CB after 2CB.snap_build, chapter-2c.md#building-a-snapshot, since 0.1.18
 /// A snapshot and its label keep the contract, in every small case.
 ///
@@ -145,6 +151,7 @@ const CHECKS: [Check<Built>; 5] = [
 /// Hint: the label must describe exactly the bodies that `next_body` returns, even an empty one.
 fn every_small_snapshot_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
     let mut checks = Checks::new(&CHECKS);
+    let mut refusals = Checks::new(&REFUSALS);
     let mut bench = Bench::new(run)?;
     let mut count = 0;
     // A region gains the column families one by one. These orders pass through all subsets.
@@ -155,9 +162,17 @@ fn every_small_snapshot_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
         bench.done(Input::Create((1..=members).collect()))?;
         bench.open()?;
         for filled in 0..=families.len() {
-            let last = (INIT.0 + 1 + filled as u64, 6);
+            let last = (INIT.0 + 1 + filled as u64, 6 + filled as u64);
             bench.apply(vec![fill(last, &families[..filled], &["pa", "ra", "rb", "xa"], "1")])?;
-            for truncated in [INIT, last] {
+            bench.done(Input::PutApplying)?;
+            bench.begin_case(format!(
+                "the peer is Applying, with data in {:?}",
+                &families[..filled]
+            ));
+            let is_refused = bench.may_stop(Input::Build(1))?.is_err();
+            refusals.judge(&is_refused, || "it returns a snapshot".into())?;
+            bench.done(Input::Create((1..=members).collect()))?;
+            for truncated in [INIT, (last.0 - 1, last.1 - 1), last] {
                 let state = ApplyState { applied: last.0, truncated, commit: last };
                 bench.done(Input::PutApplyState(state))?;
                 for part_bytes in [1 << 20, 20, 1] {
@@ -168,5 +183,6 @@ fn every_small_snapshot_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
             }
         }
     }
+    refusals.finish(count)?;
     checks.finish(count)
 }

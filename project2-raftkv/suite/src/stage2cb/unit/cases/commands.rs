@@ -158,8 +158,9 @@ fn every_small_command_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
             cases.extend([5, 6, 8].map(|index| (truncated, None, Command { index, form })));
         }
     }
-    for first in [6, 7, 8] {
-        cases.extend((6..=10).map(|index| (6, Some(first), Command { index, form: Form::Right })));
+    for (truncated, first) in [(5, 6), (5, 8), (6, 6), (6, 7), (8, 7)] {
+        let second = |index| (truncated, Some(first), Command { index, form: Form::Right });
+        cases.extend((6..=10).map(second));
     }
     for &(truncated, first, command) in &cases {
         let call = apply(&mut bench, truncated, first, command)?;

@@ -24,7 +24,9 @@ const STATE: State = State { term: 8, vote: 3, commit: 20, last: 20 };
 #[expect(clippy::large_enum_variant, reason = "only one exists at a time")]
 enum Installed {
     /// The call has returned, and the power was cut.
-    Returned { new: Dump, found: Dump, is_small: bool, has_one_commit: bool },
+    Returned { new: Dump, found: Dump },
+    /// The call has ended. `was_applying` is true if a power cut has found it between two commits.
+    Commits { is_small: bool, was_applying: bool },
     /// The pairs outside the label's region, before and after the call.
     Outside { old: Vec<Pair>, found: Vec<Pair> },
     /// The power was cut during the call. `resumed` is the state after `resume`.
@@ -34,10 +36,11 @@ enum Installed {
 impl Installed {
     fn show(&self) -> String {
         match self {
-            Installed::Returned { found, has_one_commit, .. } => {
-                let commits = if *has_one_commit { "one commit" } else { "several commits" };
-                format!("after {commits} and a power cut, the peer is {}", show_peer(found))
+            Installed::Returned { found, .. } => {
+                format!("after a power cut, the peer is {}", show_peer(found))
             }
+            Installed::Commits { was_applying: true, .. } => "it has taken several commits".into(),
+            Installed::Commits { .. } => "the peer was never `Applying`".into(),
             Installed::Outside { found, .. } => {
                 format!("the pairs outside the region are [{}]", show_pairs(found).trim())
             }
@@ -56,7 +59,7 @@ const CHECKS: [Check<Installed>; 4] = [
         "On return, the region on the `label` durably has exactly the snapshot's data, and the \
          state that makes it valid (`finish`).",
         |call| {
-            let Installed::Returned { new, found, .. } = call else { return None };
+            let Installed::Returned { new, found } = call else { return None };
             Some(found == new)
         },
     ),
@@ -69,8 +72,8 @@ const CHECKS: [Check<Installed>; 4] = [
         "A small snapshot takes one commit: at most `at_once` bytes are staged, and the old data \
          `is_small`. Any other takes several",
         |call| {
-            let Installed::Returned { is_small, has_one_commit, .. } = call else { return None };
-            Some(is_small == has_one_commit)
+            let Installed::Commits { is_small, was_applying } = call else { return None };
+            Some(is_small != was_applying)
         },
     ),
     Check::new(
@@ -119,9 +122,8 @@ impl Transfer<'_> {
             if self.has_shrunk { ", and its region is [b, m)" } else { "" },
         ));
         bench.done(Input::Stage(self.built.parts.clone()))?;
-        let (syncs_per_commit, before) = (bench.syncs(File::Kv), bench.disks[0].clone());
+        let before = bench.disks[0].clone();
         bench.done(self.input())?;
-        let has_one_commit = bench.syncs(File::Kv) <= syncs_per_commit;
         let (story, ops) = (bench.case(), std::mem::take(&mut bench.last_ops));
         let mut judge = |bench: &mut Bench<'_, '_>, call: Installed| {
             bench.describe_case(story.clone());
@@ -132,26 +134,26 @@ impl Transfer<'_> {
         let apply = Some(ApplyState { applied: SNAPSHOT.0, truncated: SNAPSHOT, commit: SNAPSHOT });
         let new = Dump { pairs, peer: "Normal".into(), apply, copy: Some(STATE), staged: 0 };
         bench.reopen([bench.disks[0].synced().to_vec(), log.clone()])?;
-        let (found, is_small) = (bench.dump()?, self.is_small);
-        judge(bench, Installed::Returned { new: new.clone(), found, is_small, has_one_commit })?;
+        let found = bench.dump()?;
+        judge(bench, Installed::Returned { new: new.clone(), found })?;
 
+        // A dump shows only the stored region, so this makes it the whole first region again.
         if self.has_shrunk {
-            // A dump shows only the stored region, so this makes it the whole first region again.
             bench.done(Input::Create(vec![1, 2, 3]))?;
             let found = outside(&bench.dump()?);
-            return judge(bench, Installed::Outside { old: outside(&old), found });
+            judge(bench, Installed::Outside { old: outside(&old), found })?;
         }
+
+        let mut was_applying = false;
         for kv in crash_points(before, ops) {
             bench.reopen([kv, log.clone()])?;
             let found = bench.dump()?;
+            was_applying |= found.peer == "Applying";
             bench.done(Input::Resume)?;
-            let resumed = bench.dump()?;
-            judge(
-                bench,
-                Installed::Crashed { old: old.clone(), new: new.clone(), found, resumed },
-            )?;
+            let (old, new, resumed) = (old.clone(), new.clone(), bench.dump()?);
+            judge(bench, Installed::Crashed { old, new, found, resumed })?;
         }
-        Ok(())
+        judge(bench, Installed::Commits { is_small: self.is_small, was_applying })
     }
 }
 
@@ -161,8 +163,8 @@ fn outside(peer: &Dump) -> Vec<Pair> {
     peer.pairs.iter().filter(|(_, key, _)| !is_inside(key)).cloned().collect()
 }
 
-/// Returns the content of `kv.redb` after the first two of these syncs and the last but one. The
-/// commits between them only load further parts.
+/// Returns the content of `kv.redb` after some of these syncs: the first, every third after it, and
+/// the last but one. The adapter syncs between any two commits.
 fn crash_points(mut disk: DiskImage, ops: Vec<(File, DiskOp)>) -> Vec<Vec<u8>> {
     let mut points = Vec::new();
     for (_, op) in ops.into_iter().filter(|(file, _)| *file == File::Kv) {
@@ -173,10 +175,8 @@ fn crash_points(mut disk: DiskImage, ops: Vec<(File, DiskOp)>) -> Vec<Vec<u8>> {
         }
     }
     points.pop();
-    if points.len() > 3 {
-        points.drain(2..points.len() - 1);
-    }
-    points
+    let last = points.pop();
+    points.into_iter().step_by(3).chain(last).collect()
 }
 
 // graded: 2CB after 2CB.snap_install, chapter-2c.md#installing, since 0.1.18
@@ -205,10 +205,16 @@ fn every_small_installation_keeps_the_contract(run: &mut Tester<'_>) -> Outcome 
     bench.apply(vec![fill((6, 6), &FAMILIES, &["pa", "ra", "rc", "xe", "xz"], "old")])?;
     bench.done(Input::PutCopy(State { term: 6, vote: 0, commit: 6, last: 6 }))?;
     let used = files(&bench);
+    bench.reopen(empty.clone())?;
+    bench.open()?;
+    bench.apply(vec![fill((6, 6), &["write"], &["xe"], "old")])?;
+    let sparse = files(&bench);
 
     let mut count = 0;
     for built in &snapshots {
-        for (files, has_shrunk) in [(&empty, false), (&used, false), (&used, true)] {
+        for (files, has_shrunk) in
+            [(&empty, false), (&sparse, false), (&used, false), (&used, true)]
+        {
             for is_small in [true, false] {
                 count += 1;
                 Transfer { built, has_shrunk, is_small, files }.run(&mut bench, &mut checks)?;
