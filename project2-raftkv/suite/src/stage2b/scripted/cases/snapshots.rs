@@ -43,10 +43,10 @@ impl Call {
     fn show(&self) -> String {
         let Report { sent, log_ops, ready, after_snapshot, tasks, advanced, .. } = &self.report;
         if self.content.is_none() {
-            return format!("{sent} of {} waiting promises are sent", self.owed);
+            return format!("promises sent: {sent} of {}", self.owed);
         }
         format!(
-            "{sent} promises are sent; `round.log` has {log_ops} operations, and `round.ready` is \
+            "promises sent: {sent}; `round.log` has {log_ops} operations, and `round.ready` is \
              {}; `restore` has {}; the regions of the apply tasks are {tasks:?}; the node has {} \
              its Ready back",
             if ready.is_some() { "set" } else { "not set" },

@@ -172,11 +172,12 @@ fn of_writes() -> Vec<Vec<Step>> {
 fn every_small_request_is_answered(run: &mut Tester<'_>) -> Outcome {
     let read: &[Step] = &[Reads(REGION), Ready];
     let read_tail: &[Step] = &[Reads(2), Ready];
+    let read_both: &[Step] = &[Reads(REGION), Reads(2), Ready];
     let write: &[Step] = &[Proposes, Ready, Syncs, Acknowledges, Ready];
     let moves = [
         read,
         read_tail,
-        &[Reads(REGION), Reads(2), Ready],
+        read_both,
         &[ConfirmsOldest, Ready],
         &[ConfirmsNewest, Proposes, Ready],
         &[Expires],
@@ -186,13 +187,20 @@ fn every_small_request_is_answered(run: &mut Tester<'_>) -> Outcome {
     ];
     let end =
         [COMMIT, &[ConfirmsOldest, Ready, AppliesOne, ConfirmsNewest, Ready, Applies]].concat();
+    let late_data =
+        [COMMIT, &[ConfirmsOldest, ConfirmsNewest, Ready, AppliesOne, Applies]].concat();
     let deposed = [Appends { replaced: 0, commits: true }, Applies, Ready];
     let of_three = [
         of_writes(),
         continued(&[ELECTION], &moves[..6], 2, &end),
         continued(&[ELECTION, COMMIT, &[Applies], read], &moves, 2, &end),
         continued(&[ELECTION, COMMIT, read, write, read_tail], &moves, 2, &end),
-        continued(&[ELECTION, COMMIT, read, &[ConfirmsOldest, Ready], write], &moves, 2, &end),
+        continued(
+            &[ELECTION, COMMIT, read_both, &[ConfirmsOldest, Ready], write],
+            &moves,
+            2,
+            &late_data,
+        ),
         continued(&[ELECTION, COMMIT, read, &deposed, ELECTION, COMMIT], &moves, 1, &end),
     ];
     let alone = [read, read_tail, &[Proposes, Ready], &[Syncs, Ready], &[AppliesOne]];

@@ -71,8 +71,8 @@ impl Built {
         let files: Vec<String> =
             files.iter().map(|file| format!("{}={}", file.cf, file.size)).collect();
         format!(
-            "the label has {}@{}, the voters {:?}, file_size={} and the sizes [{}]; the {} parts \
-             state the counts {:?}, and their bodies have {:?} bytes for each column family",
+            "the label has {}@{}, the voters {:?}, file_size={} and the sizes [{}]; there are {} parts, \
+             which state the counts {:?}, and their bodies have {:?} bytes for each column family",
             metadata.index,
             metadata.term,
             metadata.conf_state.unwrap_or_default().voters,

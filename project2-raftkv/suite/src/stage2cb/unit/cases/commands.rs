@@ -16,12 +16,12 @@ holes::graded_tests!(Parts);
 /// The applied index before each case.
 const APPLIED: u64 = 8;
 
-/// Returns an entry of the log. The entries 6 and 7 share a term, and so do those from 9 on.
+/// Returns an entry of the log. The entries 7 and 8 share a term, and so do those from 9 on.
 fn place(index: u64) -> Place {
     match index {
         ..=5 => (index, 5),
-        6..=7 => (index, 6),
-        8 => (index, 7),
+        6 => (index, 6),
+        7..=8 => (index, 7),
         _ => (index, 8),
     }
 }
@@ -152,13 +152,13 @@ fn every_small_command_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
     let state = State { term: 8, vote: 0, commit: 10, last: 10 };
     bench.write_log(vec![Op::Append(REGION, log), Op::State(REGION, state)])?;
     let mut cases = Vec::new();
-    for truncated in [5, 6, 8] {
+    for truncated in [5, 7, 8] {
         cases.extend((5..=10).map(|index| (truncated, None, Command { index, form: Form::Right })));
         for form in [Form::WithoutTerm, Form::OfOtherType] {
-            cases.extend([5, 6, 8].map(|index| (truncated, None, Command { index, form })));
+            cases.extend([5, 7, 8].map(|index| (truncated, None, Command { index, form })));
         }
     }
-    for (truncated, first) in [(5, 6), (5, 8), (6, 6), (6, 7), (8, 7)] {
+    for (truncated, first) in [(5, 6), (5, 8), (6, 7), (7, 7), (8, 7)] {
         let second = |index| (truncated, Some(first), Command { index, form: Form::Right });
         cases.extend((6..=10).map(second));
     }
