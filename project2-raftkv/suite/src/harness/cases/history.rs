@@ -1,8 +1,9 @@
 //! The facts about a peer in a case: what its inputs have made it owe, and what it has done.
 //!
-//! The judge does not see a Ready. But it knows the node's term, vote and log, because it sends only
-//! messages that every Raft accepts. So it knows which rounds need a write, and which write each
-//! message must wait for. It assumes nothing that the track "Raft from a blank file" leaves open.
+//! The judge does not see a Ready. But it knows the node's term, vote and log, because it sends
+//! only messages that every Raft accepts. So it knows which rounds need a write, and which write
+//! each message must wait for. It assumes nothing that the track "Raft from a blank file" leaves
+//! open.
 
 use proto::eraftpb::{Message, MessageType};
 
@@ -150,7 +151,8 @@ pub(crate) struct History {
 }
 
 impl History {
-    /// Begins the history of a peer whose files have this state. Only truncated entries are applied.
+    /// Begins the history of a peer whose files have this state. Only truncated entries are
+    /// applied.
     pub(super) fn new(start: &Image) -> History {
         History {
             node: start.clone(),

@@ -111,7 +111,8 @@ fn story(start: &str, inputs: &[Input]) -> Vec<String> {
     lines
 }
 
-/// Writes the files of a start. Returns their state, which is also the node's, and the commit index.
+/// Writes the files of a start. Returns their state, which is also the node's, and the commit
+/// index.
 fn prepare(bench: &mut Bench<'_, '_>, disk: Disk) -> Outcome<(Image, u64)> {
     if disk == Disk::New {
         return Ok((Image { term: INIT.1, vote: 0, log: vec![INIT] }, INIT.0));

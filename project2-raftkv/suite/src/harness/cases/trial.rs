@@ -179,7 +179,8 @@ impl<'t, 'w, 'a, 'c> Trial<'t, 'w, 'a, 'c> {
         self.role = role;
     }
 
-    /// Returns the leader that speaks next. If the peer's term cannot have one, it is of a new term.
+    /// Returns the leader that speaks next. If the peer's term cannot have one, it is of a new
+    /// term.
     fn follow(&mut self) -> u64 {
         if let Role::Follows(leader) = self.role {
             return leader;

@@ -1,7 +1,7 @@
 //! The contracts of this stage's handoffs on every small case; see [`crate::harness::cases`].
 //!
-//! These subjects cannot start again without a launch. So each case ends with all work done, and the
-//! next one continues from there.
+//! These subjects cannot start again without a launch. So each case ends with all work done, and
+//! the next one continues from there.
 
 mod results;
 mod rounds;

@@ -1,5 +1,5 @@
-//! The effects of a round depend on the kinds of work that it has, on the commit of the data that is
-//! running, and on whether a sync is due or requested.
+//! The effects of a round depend on the kinds of work that it has, on the commit of the data that
+//! is running, and on whether a sync is due or requested.
 
 use sim::cluster::setup::SECOND;
 use sim::contract::{Check, Checks};
@@ -127,7 +127,8 @@ const CHECKS: [Check<Call>; 8] = [
     }),
     Check::new(
         "2B.round",
-        "The driver may wait for that effect, so no message and no write of the log comes after it.",
+        "The driver may wait for that effect, so no message and no write of the log comes after \
+         it.",
         |call| {
             let commit = call.round.effects.iter().position(|effect| effect == "WriteKv")?;
             let later = &call.round.effects[commit..];

@@ -99,8 +99,8 @@ const CHECKS: [Check<Call>; 6] = [
 // graded: 2B after 2B.persisted, chapter-2b.md#one-ready, since 0.1.18
 /// A Ready keeps the contracts before and after a snapshot, in every small case.
 ///
-/// The test goes through up to three Readys, with or without a snapshot and entries. One report then
-/// makes all of them durable.
+/// The test goes through up to three Readys, with or without a snapshot and entries. One report
+/// then makes all of them durable.
 ///
 /// Hint: a snapshot changes where a Ready is written. Everything else is as for any other Ready.
 fn every_small_ready_around_a_snapshot_keeps_the_contracts(run: &mut Tester<'_>) -> Outcome {

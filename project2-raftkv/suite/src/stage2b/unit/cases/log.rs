@@ -46,8 +46,8 @@ fn continue_case(case: &Case, last: u64, number: u64, cases: &mut Vec<Case>) {
 // graded: 2B after 2B.log_append, chapter-2b.md#the-log-on-disk, since 0.1.18
 /// An append keeps its contract, in every small case.
 ///
-/// The test goes through up to three short appends, in one batch or in several. Each one extends the
-/// log or replaces a part of it.
+/// The test goes through up to three short appends, in one batch or in several. Each one extends
+/// the log or replaces a part of it.
 ///
 /// Hint: draw the keys of the rounds before the last append. Which of them must go?
 fn every_small_append_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {

@@ -157,7 +157,8 @@ fn pairs(start: &[Step], inputs: &[Step], gaps: &[&[Step]]) -> Vec<Vec<Step>> {
 /// The test gives followers and leaders two inputs: in one Ready, in one round, or in two rounds.
 /// Earlier writes may be unfinished, and they end one by one or together.
 ///
-/// Hint: the failure names the hole and the sentence. Write down `self.unpersisted` after each call.
+/// Hint: the failure names the hole and the sentence. Write down `self.unpersisted` after each
+/// call.
 fn every_small_ready_keeps_the_contracts(run: &mut Tester<'_>) -> Outcome {
     let unfinished = [EXTENDS, Ready, EXTENDS, Ready];
     let waiting = [EXTENDS, Ready, Commits, Ready];

@@ -1,6 +1,6 @@
 //! The answer to a write depends on the entry at its index, on the entries that are applied with
-//! it, and on the peer's role by then. The answer to a read depends on the other reads, on the order
-//! of confirmations, and on how far the data is behind.
+//! it, and on the peer's role by then. The answer to a read depends on the other reads, on the
+//! order of confirmations, and on how far the data is behind.
 
 use proto::eraftpb::MessageType;
 use sim::contract::Check;
@@ -167,8 +167,8 @@ fn of_writes() -> Vec<Vec<Step>> {
 /// Writes wait while leaders change, and their entries are applied one by one or together. Reads of
 /// the region and of its tail wait for the leader's first commit, for confirmations and for data.
 ///
-/// Hint: the failure names the hole and the sentence. Write down `self.proposals` or the three lists
-/// of `self.reads` after each call.
+/// Hint: the failure names the hole and the sentence. Write down `self.proposals` or the three
+/// lists of `self.reads` after each call.
 fn every_small_request_is_answered(run: &mut Tester<'_>) -> Outcome {
     let read: &[Step] = &[Reads(REGION), Ready];
     let read_tail: &[Step] = &[Reads(2), Ready];

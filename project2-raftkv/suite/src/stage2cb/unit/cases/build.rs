@@ -1,5 +1,5 @@
-//! A snapshot depends on which column families have data, on the size of its parts, and on the apply
-//! state.
+//! A snapshot depends on which column families have data, on the size of its parts, and on the
+//! apply state.
 
 use proto::eraftpb::Snapshot;
 use proto::raft_serverpb::RaftSnapshotData;
@@ -71,8 +71,9 @@ impl Built {
         let files: Vec<String> =
             files.iter().map(|file| format!("{}={}", file.cf, file.size)).collect();
         format!(
-            "the label has {}@{}, the voters {:?}, file_size={} and the sizes [{}]; there are {} parts, \
-             which state the counts {:?}, and their bodies have {:?} bytes for each column family",
+            "the label has {}@{}, the voters {:?}, file_size={} and the sizes [{}]; the number \
+             of parts is {}, and they state {:?}; their bodies have {:?} bytes for each column \
+             family",
             metadata.index,
             metadata.term,
             metadata.conf_state.unwrap_or_default().voters,

@@ -98,7 +98,8 @@ const CHECKS: [Check<Call>; 3] = [
     ),
     Check::new(
         "2CB.compact_log",
-        "It never moves back. A command that comes too late to move it succeeds without an outcome.",
+        "It never moves back. A command that comes too late to move it succeeds without an \
+         outcome.",
         |call| {
             let is_late = call.is_valid() && call.command.index <= call.truncated;
             is_late.then(|| call.result == "success" && call.has_no_effect())

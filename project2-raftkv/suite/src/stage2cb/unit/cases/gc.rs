@@ -50,7 +50,8 @@ impl Call {
 const CHECKS: [Check<Call>; 5] = [
     Check::new(
         "2CB.log_gc",
-        "After a power failure, the log can restore the effect of all entries after `durable` (R4).",
+        "After a power failure, the log can restore the effect of all entries after `durable` \
+         (R4).",
         |call| Some(call.index()? <= call.durable),
     ),
     Check::new(
@@ -162,8 +163,8 @@ fn try_limits(
 // graded: 2CB after 2CB.log_gc, chapter-2c.md#where-to-cut, since 0.1.18
 /// A long log is truncated at the right entry, in every small case.
 ///
-/// The test combines the start of the log, the slowest member and the durable index with limits that
-/// the log has reached once or twice, in entries or in bytes.
+/// The test combines the start of the log, the slowest member and the durable index with limits
+/// that the log has reached once or twice, in entries or in bytes.
 ///
 /// Hint: `durable` always counts. Twice either limit only ends the wait for slow members.
 fn every_small_log_is_truncated_at_the_right_entry(run: &mut Tester<'_>) -> Outcome {
