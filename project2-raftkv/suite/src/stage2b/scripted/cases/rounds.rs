@@ -111,17 +111,6 @@ const CHECKS: [Check<Call>; 8] = [
         let begun = call.round.commits.len() + call.next.commits.len();
         Some(begun + usize::from(call.is_commit_running()) <= 1)
     }),
-    Check::new(
-        "2B.round",
-        "Turns the round's work into effects, each piece exactly once.",
-        |call| {
-            let messages = call.count(&[Event::Heartbeat, Event::Commit, Event::Entry]);
-            let has_no_more = call.round.sent + call.rest.sent <= messages
-                && count(&call.round, "WriteLog") <= 1
-                && count(&call.rest, "WriteLog") == 0;
-            Some(has_no_more && call.next.effects.is_empty())
-        },
-    ),
     Check::new("2B.round", "The collected data gets its commit", |call| {
         (call.count(&[Event::Commit, Event::Join]) > 0).then(|| !call.commits().is_empty())
     }),
@@ -147,6 +136,17 @@ const CHECKS: [Check<Call>; 8] = [
         |call| {
             let commits = call.round.commits.iter().chain(&call.rest.commits);
             Some(commits.filter(|is_synced| **is_synced).count() <= usize::from(call.needs_sync()))
+        },
+    ),
+    Check::new(
+        "2B.round",
+        "Turns the round's work into effects, each piece exactly once.",
+        |call| {
+            let messages = call.count(&[Event::Heartbeat, Event::Commit, Event::Entry]);
+            let has_no_more = call.round.sent + call.rest.sent <= messages
+                && count(&call.round, "WriteLog") <= 1
+                && count(&call.rest, "WriteLog") == 0;
+            Some(has_no_more && call.next.effects.is_empty())
         },
     ),
 ];
