@@ -6,6 +6,7 @@
 
 mod basics;
 mod behind;
+mod cases;
 mod changes;
 mod chaos;
 mod idle;
@@ -52,6 +53,7 @@ pub fn tests() -> Vec<Test<Cluster>> {
         sleep_requests::tests(),
         idle::tests(),
         extra,
+        cases::tests(),
         chaos::tests(),
     ]
     .into_iter()

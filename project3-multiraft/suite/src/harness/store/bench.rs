@@ -34,7 +34,7 @@ use crate::harness::notation;
 
 const TICK: Micros = 50 * MS;
 /// The limit on the jobs and responses that follow from one event.
-const MAX_STEPS: usize = 500;
+pub(super) const MAX_STEPS: usize = 500;
 
 /// The behaviour of the other members towards a candidate or leader on the store under test.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -297,6 +297,41 @@ impl<'w, 'a> Bench<'w, 'a> {
         }
         self.input(last)?;
         self.settle()
+    }
+
+    /// Gives the store these events in one round, without noting them in the call log. Returns
+    /// whether each of them has synced a file.
+    pub(super) fn round(&mut self, events: Vec<Event>) -> Outcome<Vec<bool>> {
+        let syncs = |bench: &Self| bench.files.values().map(DiskImage::syncs).sum::<u64>();
+        let count = events.len();
+        let mut have_synced = Vec::new();
+        for event in events {
+            let before = syncs(self);
+            if have_synced.len() + 1 < count {
+                self.exchange(event, None)?;
+            } else {
+                self.run_round(event)?;
+            }
+            have_synced.push(syncs(self) > before);
+        }
+        Ok(have_synced)
+    }
+
+    /// Takes the jobs that are not stalled, and the responses of the followers.
+    pub(super) fn take_work(&mut self) -> (Vec<(u64, Lane)>, Vec<RaftMessage>) {
+        let jobs = self.jobs.extract_if(.., |(_, lane)| Some(*lane) != self.stalled).collect();
+        (jobs, std::mem::take(&mut self.responses))
+    }
+
+    /// Lets the time of a tick pass, and returns the tick's event.
+    pub(super) fn next_tick(&mut self) -> Event {
+        self.now += TICK;
+        Event::Tick
+    }
+
+    /// Returns all peers of the store.
+    pub(super) fn views(&self) -> &[RegionView] {
+        &self.views
     }
 
     /// Delivers a message and settles. Afterwards, `sent` has only the store's reaction.

@@ -5,10 +5,12 @@
 //! - [`dialect`]: clients that use the raw API and find regions through the scheduler.
 //! - `test_cluster`: the cluster under test, with its world and scheduler.
 //! - `bench` and `script`: a single store, whose messages and disk the test controls.
+//! - `cases`: the contracts on every small case, with many cases on one bench.
 //! - `describe`: the calls and states that a failure on the bench shows.
 //! - `member_steps` and `split_steps`: steps that several tests share.
 
 pub(crate) mod bench;
+pub(crate) mod cases;
 pub mod config;
 mod describe;
 pub mod dialect;
