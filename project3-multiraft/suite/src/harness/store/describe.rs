@@ -1,6 +1,8 @@
 //! Describes the events and peers of a [`Bench`](super::bench::Bench) for its call log.
 
 use prost::Message as _;
+use proto::eraftpb::{Message, MessageType};
+use proto::metapb::PeerRole;
 use proto::raft_cmdpb::RaftCmdRequest;
 use proto::raft_serverpb::RaftMessage;
 use raftkv_suite::harness::call_log::{self, list};
@@ -43,33 +45,44 @@ pub(super) fn content(envelope: &RaftMessage) -> String {
     }
 }
 
-/// Formats a message with the stores of both peers, and with its range if it names one.
+/// Formats a message with the stores of both peers, and with its range if it is a first message.
 pub(super) fn envelope(envelope: &RaftMessage) -> String {
     let [from, to] = [envelope.from_peer, envelope.to_peer].map(Option::unwrap_or_default);
     let (start, end) = (&envelope.start_key, &envelope.end_key);
     let route = format!("peer {} on s{} to s{}", from.id, from.store_id, to.store_id);
-    if start.is_empty() && end.is_empty() {
+    if !envelope.message.as_ref().is_some_and(is_first) {
         return format!("{} (from {route})", message(envelope));
     }
     format!("{} (from {route}, range {})", message(envelope), notation::range(start, end))
 }
 
-/// Formats a request with its whole header, and with the ids of a split.
-pub(super) fn request(request: &RaftCmdRequest) -> String {
+fn is_first(message: &Message) -> bool {
+    match message.msg_type() {
+        MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => true,
+        MessageType::MsgHeartbeat => message.commit == 0,
+        _ => false,
+    }
+}
+
+/// Formats a command with its whole header, with the role in a change, and with the ids of a split.
+pub(super) fn command(request: &RaftCmdRequest) -> String {
     let header = request.header.unwrap_or_default();
     let mut fields = vec![format!("r{}", header.region_id), epoch(header.region_epoch)];
     fields.extend(header.peer.map(|peer| format!("peer {} on s{}", peer.id, peer.store_id)));
     fields.extend((header.term != 0).then(|| format!("term {}", header.term)));
-    let command = call_log::command(request);
-    let Some(splits) = request.admin_request.as_ref().and_then(|admin| admin.splits.as_ref())
-    else {
-        return format!("a request for {}: {command}", fields.join(", "));
-    };
-    let ids = list(&splits.requests, " and ", |split| {
-        format!("r{} with the peers {:?}", split.new_region_id, split.new_peer_ids)
-    });
-    let derive = if splits.right_derive { "with" } else { "without" };
-    format!("a request for {}: {command}, into {ids}, {derive} right_derive", fields.join(", "))
+    let mut parts = vec![call_log::command(request)];
+    let admin = request.admin_request.clone().unwrap_or_default();
+    let named = admin.change_peer.and_then(|change| change.peer);
+    if named.is_some_and(|peer| peer.role() == PeerRole::Learner) {
+        parts.push("whose role is given as learner".into());
+    }
+    if let Some(splits) = admin.splits {
+        parts.extend(splits.requests.iter().map(|split| {
+            format!("r{} gets the peers {:?}", split.new_region_id, split.new_peer_ids)
+        }));
+        parts.push(format!("right_derive is {}", splits.right_derive));
+    }
+    format!("{}: {}", fields.join(", "), parts.join(", "))
 }
 
 fn epoch(epoch: Option<proto::metapb::RegionEpoch>) -> String {

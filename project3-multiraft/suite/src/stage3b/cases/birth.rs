@@ -285,8 +285,7 @@ fn arrivals(base: Arrival, starts: &[Start], ranges: &[Keys]) -> Vec<Arrival> {
 /// A store keeps the contracts of `maybe_born` and `has_room` in every small case.
 ///
 /// Each kind of message names ranges beside, inside and around the store's other regions. Its
-/// receiver may exist already, and the store may be crowded. An append follows each message. A
-/// message without a range in the failure names all keys if it is a first message.
+/// receiver may exist already, and the store may be crowded. An append follows each message.
 ///
 /// Hint: the failure names the sentence. Which early return does its message take?
 fn every_small_first_message_keeps_the_contract(run: &mut Run<'_, Cluster>) -> Outcome {

@@ -1,7 +1,7 @@
 //! The middle of a region on every small case.
 //!
-//! The middle depends on the weight of each key, on the kind of the keys and their column family, on
-//! whether the region's bounds touch them, and on a lighter span.
+//! The middle depends on the weight of each key, on the kind of the keys and their column family,
+//! on whether the region's bounds touch them, and on a lighter span.
 
 use prost::Message as _;
 use proto::metapb::Region;

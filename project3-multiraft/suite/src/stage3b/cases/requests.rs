@@ -1,7 +1,7 @@
 //! Requests on every small case.
 //!
-//! The answer depends on the peer's role, on the command, and on the epoch, the peer and the term in
-//! the header. The cases take turns on one region.
+//! The answer depends on the peer's role, on the command, and on the epoch, the peer and the term
+//! in the header. The cases take turns on one region.
 
 use proto::eraftpb::ConfChangeType::{AddLearnerNode, RemoveNode};
 use proto::metapb::{Peer, Region};
@@ -102,8 +102,7 @@ impl Request {
             Command::Compact => {
                 admin.set_cmd_type(AdminCmdType::CompactLog);
                 let (compact_index, compact_term) = peer.truncated;
-                let compact =
-                    CompactLogRequest { compact_index, compact_term, ..Default::default() };
+                let compact = CompactLogRequest { compact_index, compact_term };
                 admin.compact_log = Some(compact);
             }
             Command::Unsupported => {}

@@ -1,7 +1,7 @@
 //! The restart after a removal on every small case.
 //!
-//! It depends on the peer's state, on the cause of the removal, on how far the removal has come, and
-//! on what has taken the peer's place since. `splits` has the interrupted splits.
+//! It depends on the peer's state, on the cause of the removal, on how far the removal has come,
+//! and on what has taken the peer's place since. `splits` has the interrupted splits.
 
 use proto::metapb::Region;
 use sim::cluster::protocol::Cluster;

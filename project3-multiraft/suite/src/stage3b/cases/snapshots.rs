@@ -85,8 +85,8 @@ impl Arrival {
         1 + self.lost_ranges() + usize::from(self.is_removed)
     }
 
-    /// Returns the region that the leader's heartbeat names. If the snapshot has no room, the region
-    /// has shrunk since, so that only `gate` can refuse it.
+    /// Returns the region that the leader's heartbeat names. If the snapshot has no room, the
+    /// region has shrunk since, so that only `gate` can refuse it.
     fn announced(self, slot: Slot) -> Region {
         let is_free = |piece: &Keys| overlap(*piece, self.range) && !self.is_taken(*piece);
         let free = PIECES.into_iter().find(is_free).filter(|_| self.is_taken(self.range));

@@ -189,7 +189,8 @@ fn splits(plain: Split) -> Vec<Split> {
 /// A leader keeps the contract of `check_split` in every small case.
 ///
 /// Regions with and without bounds get splits at up to three keys: inside, outside and at a bound,
-/// in each order. One request may have a key that is not a boundary, or wrong ids.
+/// in each order. One request may have a key that is not a boundary, or wrong ids. The followers
+/// are silent, so the answer to a split that the leader has accepted is missing.
 ///
 /// Hint: does each request take all checks? What does an empty start or end mean?
 fn every_small_split_request_keeps_the_contract(run: &mut Run<'_, Cluster>) -> Outcome {

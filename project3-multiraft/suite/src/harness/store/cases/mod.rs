@@ -3,8 +3,8 @@
 //! A store takes long to start and to commit, so a *group* of cases shares one:
 //!
 //! - Cases that leave their peer as it is take turns on the same region.
-//! - Any other case has a [`Slot`], with its own region ids and keys. The cases of a group then take
-//!   each step together, and share its rounds, commits and restarts.
+//! - Any other case has a [`Slot`], with its own region ids and keys. The cases of a group then
+//!   take each step together, and share its rounds, commits and restarts.
 //!
 //! If a group fails, [`check_all`] halves it until one case is left. That case runs alone in the
 //! first slot, whose regions are r7 and r8, and the failure shows all its calls. A group lists its

@@ -101,7 +101,7 @@ impl<'w, 'a> SharedStore<'w, 'a> {
 
     /// Adds a client's request.
     pub(crate) fn request(&mut self, command: &RaftCmdRequest) {
-        self.request_as(&|| describe::request(command), command);
+        self.request_as(&|| format!("a request for {}", describe::command(command)), command);
     }
 
     /// Adds a client's request, which a failure shows as this summary.
@@ -128,7 +128,12 @@ impl<'w, 'a> SharedStore<'w, 'a> {
             entries: entries.collect(),
             ..Default::default()
         };
-        self.send(&script::raft(region, LEADER, ME, MessageType::MsgAppend, rest));
+        self.inputs.push(arrival(&script::raft(region, LEADER, ME, MessageType::MsgAppend, rest)));
+        for command in commands {
+            self.note("call:", &|| {
+                format!("n11 commits an entry for {}", describe::command(command))
+            });
+        }
     }
 
     /// Adds a command as a request if this store leads its region, and otherwise as an entry.

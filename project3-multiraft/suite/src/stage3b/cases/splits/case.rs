@@ -194,7 +194,7 @@ impl Split {
 
     /// Gives a leader writes without an epoch, for a key that the split takes from its region.
     fn write_blindly(self, slot: Slot, store: &mut SharedStore) {
-        if self.leads {
+        if self.leads && self.timing == Timing::Before {
             let header = RaftRequestHeader { region_id: slot.id(PARENT), ..Default::default() };
             let key = if self.right_derive { "b" } else { "y" };
             let mut command = put_command(header, &slot.key(key), b"1");
@@ -248,8 +248,10 @@ fn split(group: &[Split], store: &mut SharedStore) -> Outcome {
         store.send(&tombstone(&at_conf_ver(case.whole(slot), 5), ME));
     }
     store.round()?;
-    store.stall(Some(Lane::LogWrite));
-    create_earlier_peers(group, store, true)?;
+    if timing == Timing::PowerCut || group.iter().any(|case| case.earlier == Earlier::Voting) {
+        store.stall(Some(Lane::LogWrite));
+        create_earlier_peers(group, store, true)?;
+    }
     if timing == Timing::PowerCut {
         return store.power_cut();
     }
