@@ -65,7 +65,10 @@ const APPLYING: [Check<Split>; 6] = [
          The others take their ids from the requests, in order. The n-th peer id gets the store \
          and the role of the n-th old peer. The module's table has the epoch, which all parts \
          share.",
-        |call| is_just_split(call).then(|| has_all_parts(call)),
+        |call| {
+            (is_just_split(call) && call.case.timing != Timing::PowerCut)
+                .then(|| has_all_parts(call))
+        },
     ),
     Check::new(
         "3B.split_apply",
@@ -89,6 +92,9 @@ const APPLYING: [Check<Split>; 6] = [
         |call| (call.moment == Moment::Later).then(|| has_applied_next_entry(call)),
     ),
     Check::new("3B.split_apply", "After a crash, a restart finds all parts or none", |call| {
+        if is_just_split(call) && call.case.timing == Timing::PowerCut {
+            return Some(has_all_parts(call));
+        }
         (call.moment == Moment::Restarted && call.case.is_valid)
             .then(|| has_new_peers(call) && has_applied_next_entry(call))
     }),
