@@ -9,7 +9,7 @@
 //! after it. A [`Check`] is not a second solution. Where the contract leaves a choice, it accepts
 //! every choice.
 
-use crate::failure::{Failure, Outcome};
+use crate::failure::{BREAKS_ITS_CONTRACT, Failure, Outcome};
 
 /// One sentence of a hole's contract.
 pub struct Check<Call> {
@@ -67,7 +67,7 @@ impl<'c, Call> Checks<'c, Call> {
                 Some(false) => {
                     let hole = check.hole;
                     return Err(Failure::broke(
-                        format!("`{hole}` breaks its contract in the last call of the case below"),
+                        format!("`{hole}{BREAKS_ITS_CONTRACT} in the last call of the case below"),
                         check.quote(),
                         format!("after that call: {}", result()),
                     ));

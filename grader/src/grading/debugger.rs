@@ -14,6 +14,7 @@ use crate::generate::cut;
 use crate::grading::cargo_build;
 use crate::grading::grade::{Programs, wanted};
 use crate::grading::report::progress::Progress;
+use crate::grading::results::Results;
 use crate::grading::run::arguments;
 use crate::model::base::{Base, CutBody};
 use crate::model::course::{Course, Hole};
@@ -45,7 +46,7 @@ pub fn commands(
         arguments(&job).iter().map(|a| a.to_string_lossy().into_owned()).collect();
     let line = format!("{} {}", quoted(&job.program), arguments.join(" "));
     let holes = Holes::find(workspace, course)?;
-    let suspects = holes.suspects(course, test);
+    let suspects = Results::load(workspace, course)?.suspects(course, &holes, test);
     let spots: Vec<Spot> =
         suspects.iter().flat_map(|hole| spots(workspace, &holes, hole)).collect();
     let mut text = format!("{}, seed {seed}, is one process:\n\n  {line}\n", test.name);

@@ -47,9 +47,12 @@ pub struct Results {
     open: Vec<String>,
 }
 
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 struct Found {
     green: bool,
+    /// The hole whose contract the failure has quoted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    quoted: Option<String>,
     /// The checksum of the sources that the test ran with. `None` after an edit during the run,
     /// because the compiler may have read either version.
     sources: Option<u32>,
@@ -128,7 +131,8 @@ impl Results {
             for test in found.tests.iter().filter(|t| t.outcome.status != Status::NotRun) {
                 results.broken.remove(&stage.package);
                 let green = test.outcome.status == Status::Pass;
-                results.tests.insert(test.name.clone(), Found { green, sources });
+                let quoted = test.outcome.broken_contract().map(String::from);
+                results.tests.insert(test.name.clone(), Found { green, quoted, sources });
             }
         }
         let folder = workspace.scratch();
@@ -146,6 +150,17 @@ impl Results {
         // An upgrade may have removed the test, and a reset may have emptied the hole.
         let mut tests = self.open.iter().filter_map(|name| Some(course.test(name).ok()?.1));
         tests.find(|test| holes.state(&test.after) != State::Unwritten)
+    }
+
+    /// Returns the holes that are likely to have the mistake that has failed this test.
+    pub(crate) fn suspects<'a>(
+        &self,
+        course: &'a Course,
+        holes: &Holes,
+        test: &Test,
+    ) -> Vec<&'a Hole> {
+        let quoted = self.tests.get(&test.name).and_then(|found| found.quoted.as_deref());
+        holes.suspects(course, test, quoted)
     }
 
     /// Returns the next hole to write, seen from the stage that was graded last.

@@ -129,6 +129,11 @@ pub const LINE: &str = "{\"tinykv_verdict\":";
 /// A test with more inputs than this counts as a storm, a test with many random faults.
 const STORM: u64 = 1000;
 
+/// Returns true if a test checks a contract on every small case.
+pub(crate) fn tries_every_case(test: &str) -> bool {
+    test.contains("::cases::")
+}
+
 impl Outcome {
     /// Returns true if the test used more than 1000 inputs. Its failure then shows which rule
     /// broke, but says little about where.
@@ -137,9 +142,18 @@ impl Outcome {
     }
 
     /// Returns true if this test failed late in a long run, or under a random schedule. Raft's
-    /// storms report no schedule and may fail early, so their module's name counts too.
+    /// storms report no schedule and may fail early, so their module's name counts too. A test of all
+    /// small cases is long as well, but its failure shows one short case.
     pub fn is_of_a_storm(&self, test: &str) -> bool {
-        self.came_in_a_storm() || self.world.schedule.is_some() || test.contains("::storm::")
+        let is_late = self.came_in_a_storm() && !tries_every_case(test);
+        is_late || self.world.schedule.is_some() || test.contains("::storm::")
+    }
+
+    /// Returns the hole whose contract this failure quotes, if it quotes one.
+    pub(crate) fn broken_contract(&self) -> Option<&str> {
+        let (hole, _) =
+            self.broke.strip_prefix('`')?.split_once(sim_base::failure::BREAKS_ITS_CONTRACT)?;
+        Some(hole)
     }
 
     /// Returns true if the test is undecided because a process could not start or was killed.

@@ -193,22 +193,40 @@ impl Holes {
         test: &str,
         otherwise: Option<&str>,
     ) -> Vec<&'a Hole> {
+        self.guess_after(course, test, None, otherwise)
+    }
+
+    /// Works like [`guess`](Self::guess). The hole whose contract the failure has `quoted` comes first.
+    pub(crate) fn guess_after<'a>(
+        &self,
+        course: &'a Course,
+        test: &str,
+        quoted: Option<&str>,
+        otherwise: Option<&str>,
+    ) -> Vec<&'a Hole> {
         let find = |id: &str| course.hole(id).ok().map(|(_, hole)| hole);
-        let is_suspect = |id: &&String| match self.state(id) {
+        let is_suspect = |id: &&str| match self.state(id) {
             State::Unwritten => false,
             State::Written => true,
             // In a starter, the hole came solved.
             State::Reference => !self.starter,
         };
-        let written = self.guesses.of(test).iter().filter(is_suspect);
-        let listed: Vec<&Hole> = written.filter_map(|id| find(id)).take(guesses::MAX).collect();
+        let others =
+            self.guesses.of(test).iter().map(String::as_str).filter(|id| Some(*id) != quoted);
+        let written = quoted.into_iter().chain(others).filter(is_suspect);
+        let listed: Vec<&Hole> = written.filter_map(find).take(guesses::MAX).collect();
         if listed.is_empty() { otherwise.and_then(find).into_iter().collect() } else { listed }
     }
 
     /// Works like [`guess`](Self::guess) for commands that need a hole. Without a better guess,
     /// that is the last one that the test needs.
-    pub(crate) fn suspects<'a>(&self, course: &'a Course, test: &Test) -> Vec<&'a Hole> {
-        self.guess(course, &test.name, Some(&test.after))
+    pub(crate) fn suspects<'a>(
+        &self,
+        course: &'a Course,
+        test: &Test,
+        quoted: Option<&str>,
+    ) -> Vec<&'a Hole> {
+        self.guess_after(course, &test.name, quoted, Some(&test.after))
     }
 
     /// Describes a hole: `hole 1.write in file:line (about 15 minutes)`.

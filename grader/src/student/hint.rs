@@ -93,7 +93,7 @@ fn current<'a>(
 ) -> Result<((&'a Stage, &'a Hole), String)> {
     let results = Results::load(workspace, course)?;
     if let Some(test) = results.current_failure(course, holes) {
-        let guess = holes.suspects(course, test);
+        let guess = results.suspects(course, holes, test);
         let mut reason = format!(
             "{} did not pass.\nThe hint is for the hole that most likely has the mistake. That is a guess.\n",
             test.name

@@ -24,7 +24,8 @@ pub struct Known<'a> {
 pub fn render(course: &Course, stages: &[&Stage], known: &Known<'_>, paint: Paint) -> String {
     let holes = known.holes;
     let failure = known.results.current_failure(course, holes);
-    let suspect = failure.and_then(|test| holes.suspects(course, test).first().copied());
+    let suspect =
+        failure.and_then(|test| known.results.suspects(course, holes, test).first().copied());
     let mut text = String::new();
     for stage in stages {
         let minutes: u32 = stage.holes.iter().map(|h| h.minutes).sum();

@@ -21,7 +21,7 @@ fn the_first_directed_test_of_the_earliest_hole_comes_first() {
         ("short storm", "b", 2),
         ("raft::storm::early", "b", 4),
         ("died", "b", 0),
-        ("raft::cases::every_small_log", "b", 7),
+        ("raft::cases::every_small_log", "b", 7000),
         ("large", "b", 90),
         ("small", "b", 9),
         ("carried", "b", 1),
@@ -79,6 +79,17 @@ fn an_earlier_stage_of_the_package_explains_a_failure() {
     course.replace(LIB, "if self.pairs.is_empty() { return; }", "");
     course.grade(&["2"]).ends(0);
     course.grade(&["hint"]).ends(2).complains("every hole is written");
+}
+
+#[test]
+fn the_hole_whose_contract_is_quoted_is_the_first_guess() {
+    let course = Course::toy("quoted-contract");
+    course.inject(LIB, "Store::put", "if !self.pairs.is_empty() { return; }");
+    course.write("grader/guesses.txt", "stage1::get::the_last_put_wins 1.get\n");
+    let broke = "two values differ that have to be equal";
+    course.replace("kv/tests/main.rs", broke, "`1.put` breaks its contract in the last call");
+    course.grade(&["1"]).ends(1).says("the likeliest first: 1.put in kv/src/lib.rs 1.get in");
+    course.grade(&["hint"]).says("hole 1.put in").says("cargo grade hint 1.get");
 }
 
 #[test]

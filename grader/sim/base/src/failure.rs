@@ -38,6 +38,9 @@ pub enum Failure {
 /// The result of a test: nothing, or the reason why it did not pass.
 pub type Outcome<T = ()> = Result<T, Failure>;
 
+/// The words after a hole's id, if a failure says that this hole has broken a sentence of its contract.
+pub const BREAKS_ITS_CONTRACT: &str = "` breaks its contract";
+
 impl Failure {
     /// Creates the failure for a broken rule, with two contradicting facts.
     pub fn broke(

@@ -147,7 +147,7 @@ impl Context<'_> {
     fn likely_holes(&self, test: &TestReport) -> Vec<&Hole> {
         // A storm needs all holes, so its last one says nothing about the mistake.
         let last = Some(test.after.as_str()).filter(|_| !test.is_storm());
-        self.holes.guess(self.course, &test.name, last)
+        self.holes.guess_after(self.course, &test.name, test.outcome.broken_contract(), last)
     }
 
     /// The rows that link to a test's rule, and to the step of the `likely` hole. Without a guess,

@@ -16,7 +16,7 @@ pub mod table;
 
 use serde::Serialize;
 
-use crate::grading::verdict::{Outcome, Status};
+use crate::grading::verdict::{self, Outcome, Status};
 use crate::model::course::{Stage, Test};
 
 /// The results of a run.
@@ -244,7 +244,7 @@ impl StageReport {
             let inputs = if outcome.seed.is_some() { outcome.inputs } else { u64::MAX };
             let storm = test.is_storm().then_some(inputs);
             let undecided = outcome.status == Status::Undecided;
-            (undecided, storm.is_some(), test.tries_every_case(), hole, storm)
+            (undecided, storm.is_some(), verdict::tries_every_case(&test.name), hole, storm)
         });
         failures
     }
@@ -264,14 +264,9 @@ impl TestReport {
         self.outcome.is_of_a_storm(&self.name)
     }
 
-    /// Returns true if the test checks a contract on every small case.
-    fn tries_every_case(&self) -> bool {
-        self.name.split("::").any(|module| module == "cases")
-    }
-
     /// Returns true if the test tells one story.
     fn is_directed(&self) -> bool {
-        !self.is_storm() && !self.tries_every_case()
+        !self.is_storm() && !verdict::tries_every_case(&self.name)
     }
 
     /// Returns true if the test fails and is newer than the student's code.

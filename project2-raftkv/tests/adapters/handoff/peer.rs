@@ -190,7 +190,8 @@ impl PeerUnderTest {
         committed: Vec<Entry>,
     ) -> Ready {
         self.last_ready += 1;
-        let commit = snapshot.or(committed.last().map(|entry| entry.index)).unwrap_or(INIT_INDEX);
+        let commit = snapshot.or(committed.last().map(|entry| entry.index));
+        let commit = commit.unwrap_or(self.peer.node().committed);
         let region = self.peer.region();
         let data = RaftSnapshotData {
             region: Some(region.clone()),
