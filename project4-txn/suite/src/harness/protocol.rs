@@ -88,6 +88,17 @@ pub enum Question {
     NewestCommit,
 }
 
+impl Question {
+    /// Returns the hole that answers the question.
+    pub(crate) fn hole(self) -> &'static str {
+        match self {
+            Question::Lock | Question::SeekWrite(_) => "4A.seek_write",
+            Question::SeekChange(_) | Question::Value(_) => "4A.get_value",
+            Question::Record(_) | Question::NewestCommit => "4A.find_record",
+        }
+    }
+}
+
 /// The answer to a [`Question`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fact {

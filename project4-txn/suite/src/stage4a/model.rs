@@ -10,6 +10,12 @@ use crate::harness::world::{Store, World};
 
 holes::graded_tests!(Txn);
 
+/// Asks a question. The test needs all holes of the reader, so a failure names that of its call.
+fn compare(store: &mut Store, key: &[u8], question: Question, right: &Fact) -> Outcome {
+    let why = format!("a map has another result than `{}`", question.hole());
+    expect(store, key, question, right, &why)
+}
+
 // graded: 4A after 4A.find_record, seeds 4, chapter-4a.md#everything-against-a-map
 /// A reader answers every query in the same way as a plain map of versions.
 ///
@@ -80,12 +86,12 @@ fn a_reader_matches_the_model(run: &mut World) -> Outcome {
                     (Question::Value(ts), bytes),
                     (Question::Record(ts), own.unwrap_or(Fact::Nothing)),
                 ] {
-                    expect(&mut store, key, question, &right, "a map has another result")?;
+                    compare(&mut store, key, question, &right)?;
                 }
             }
             let newest = rows.iter().find(|(_, _, write, _)| write.kind != Kind::Rollback);
             let right = newest.map_or(Fact::Nothing, |(_, at, write, _)| record(*at, write));
-            expect(&mut store, key, Question::NewestCommit, &right, "a map has another result")?;
+            compare(&mut store, key, Question::NewestCommit, &right)?;
         }
     }
     Ok(())

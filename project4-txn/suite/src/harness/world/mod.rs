@@ -3,6 +3,7 @@
 //! The methods of [`Store`] send inputs through the seam and return plain values. If the store
 //! panics, dies or sends an unexpected answer, they return a failure, and `?` ends the test.
 
+mod advice;
 mod brief;
 mod calls;
 mod expect;
@@ -155,7 +156,8 @@ impl<'w, 'a> Store<'w, 'a> {
         let changes =
             !matches!(input, Input::Look | Input::Ask(..) | Input::Count | Input::Key(..));
         let (mut effects, mut told) = (Vec::new(), Vec::new());
-        for effect in self.link.exchange(input)? {
+        for mut effect in self.link.exchange(input)? {
+            advice::remove_advice(&mut effect);
             match effect {
                 Effect::Disk(op) => self.disk.apply(op),
                 Effect::Answer(call, answer) => {
@@ -283,7 +285,7 @@ impl<'w, 'a> Store<'w, 'a> {
         self.try_ask(key, question)?.map_err(|trouble| {
             self.blame(key);
             Failure::broke(
-                "a reader failed",
+                format!("a reader failed in a call of `{}`", question.hole()),
                 format!("{question:?} was asked about {}", crate::harness::rows::text(key)),
                 format!("it returned the error: {}", trouble.text),
             )
