@@ -1,6 +1,6 @@
 //! Stage 4B: reads, then the two phases of a commit, then latches, terms and errors.
 //!
-//! The last modules test parts that the course provides: pessimistic locks, commits whose timestamp
+//! Three modules test parts that the course provides: pessimistic locks, commits whose timestamp
 //! the store chooses, and garbage collection. They depend on the student's commands.
 
 mod bank;
@@ -20,20 +20,21 @@ use sim::harness::Test;
 
 use crate::harness::protocol::Txn;
 
-/// Returns the tests in course order.
+/// Returns the tests. For each hole, its plainest cases come first. So `own_commit` precedes
+/// `execute`, whose races also fail if an async prewrite writes the wrong lock.
 pub fn tests() -> Vec<Test<Txn>> {
     [
         get::tests(),
         prewrite::tests(),
         commit::tests(),
         order::tests(),
+        own_commit::tests(),
         execute::tests(),
         shared_keys::tests(),
         read_errors::tests(),
         model::tests(),
         bank::tests(),
         pessimistic::tests(),
-        own_commit::tests(),
         gc::tests(),
     ]
     .into_iter()
