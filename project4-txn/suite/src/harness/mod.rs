@@ -2,6 +2,7 @@
 //!
 //! You can skip this folder. The graded tests are in the folders of the stages.
 
+pub(crate) mod cases;
 pub mod cluster;
 pub(crate) mod model;
 pub mod play;

@@ -2,17 +2,21 @@
 //!
 //! A test chooses its commands, so the model can judge each hole as soon as it is written.
 
+mod key;
+
 use std::collections::BTreeMap;
 
 use proto::kvrpcpb::KeyError;
 use sim::failure::{Failure, Outcome};
 use sim::rng::Rng;
 
-use crate::harness::rows::{Kind, Lock, Row, Write, text};
+use crate::harness::rows::{Kind, Lock, Row, text};
 use crate::harness::world::{
     Answers, Brief, Store, TTL, World, check, commit, delete, expect_rows, get, mutation,
     prewrite_under, put, resolve, rollback, show_error,
 };
+
+pub(crate) use key::Key;
 
 /// A command that the model knows, in the order of the holes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,15 +45,6 @@ impl Command {
 #[derive(Default)]
 pub(crate) struct Model {
     keys: BTreeMap<Vec<u8>, Key>,
-}
-
-#[derive(Default, Clone)]
-struct Key {
-    lock: Option<Lock>,
-    /// Committed changes, by commit timestamp.
-    commits: BTreeMap<u64, Write>,
-    /// The start timestamps of transactions that were rolled back on this key.
-    dead: Vec<u64>,
 }
 
 /// The result of a command, as far as the model distinguishes results.
@@ -95,10 +90,6 @@ fn said(error: Option<&KeyError>) -> CommandResult {
 }
 
 impl Key {
-    fn own_commit(&self, start: u64) -> Option<u64> {
-        self.commits.iter().find(|(_, write)| write.start == start).map(|(at, _)| *at)
-    }
-
     fn may_lock(&self, start: u64) -> CommandResult {
         match &self.lock {
             Some(lock) if lock.start != start => return CommandResult::Locked(lock.start),
@@ -112,26 +103,34 @@ impl Key {
             CommandResult::Ok
         }
     }
-
-    fn owned_by(&self, start: u64) -> bool {
-        self.lock.as_ref().is_some_and(|lock| lock.start == start)
-    }
-
-    fn commit(&mut self, start: u64, at: u64) {
-        if let Some(lock) = self.lock.take_if(|lock| lock.start == start) {
-            self.commits.insert(at, Write { value: lock.value, ..Write::new(lock.kind, start) });
-        }
-    }
-
-    fn kill(&mut self, start: u64) {
-        self.lock.take_if(|lock| lock.start == start);
-        if !self.dead.contains(&start) {
-            self.dead.push(start);
-        }
-    }
 }
 
 impl Model {
+    /// Creates the model of a store that holds these rows.
+    pub(crate) fn of(rows: Vec<Row>) -> Self {
+        let mut model = Model::default();
+        for row in rows {
+            model.key(row.key()).add_row(row);
+        }
+        model
+    }
+
+    /// Adds a key, or replaces it.
+    pub(crate) fn with(mut self, name: &[u8], key: Key) -> Self {
+        *self.key(name) = key;
+        self
+    }
+
+    /// Returns the state of a key, which is empty if the key has no rows.
+    pub(crate) fn at(&self, name: &[u8]) -> &Key {
+        self.keys.get(name).unwrap_or(&key::EMPTY)
+    }
+
+    /// Returns the names of the keys, in order.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &[u8]> {
+        self.keys.keys().map(Vec::as_slice)
+    }
+
     fn key(&mut self, key: &[u8]) -> &mut Key {
         self.keys.entry(key.to_vec()).or_default()
     }
@@ -207,27 +206,12 @@ impl Model {
         {
             return CommandResult::Locked(lock.start);
         }
-        let newest = key.commits.range(..=at).rev().find(|(_, write)| write.kind != Kind::Lock);
-        CommandResult::Value(newest.and_then(|(_, write)| write.value.clone()))
+        CommandResult::Value(key.value(at).map(<[u8]>::to_vec))
     }
 
     /// Returns the rows that a correct store holds.
     pub(crate) fn rows(&self) -> Vec<Row> {
-        let mut rows = Vec::new();
-        for (key, state) in &self.keys {
-            rows.extend(state.lock.iter().map(|lock| Row::Lock(key.clone(), lock.clone())));
-            for (at, write) in &state.commits {
-                let overlapped = state.dead.contains(at);
-                rows.push(Row::Write(key.clone(), *at, Write { overlapped, ..write.clone() }));
-            }
-            let alone = state.dead.iter().filter(|start| !state.commits.contains_key(start));
-            rows.extend(
-                alone.map(|start| {
-                    Row::Write(key.clone(), *start, Write::new(Kind::Rollback, *start))
-                }),
-            );
-        }
-        rows
+        self.keys.iter().flat_map(|(name, key)| key.rows(name)).collect()
     }
 }
 

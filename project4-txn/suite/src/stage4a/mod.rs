@@ -1,5 +1,6 @@
 //! Stage 4A: engine keys, the changes that a transaction collects, and the reader.
 
+mod cases;
 mod errors;
 mod key;
 mod model;
@@ -13,8 +14,16 @@ use crate::harness::protocol::Txn;
 
 /// Returns the tests in course order.
 pub fn tests() -> Vec<Test<Txn>> {
-    [key::tests(), txn::tests(), read::tests(), record::tests(), errors::tests(), model::tests()]
-        .into_iter()
-        .flatten()
-        .collect()
+    [
+        key::tests(),
+        txn::tests(),
+        read::tests(),
+        record::tests(),
+        errors::tests(),
+        model::tests(),
+        cases::tests(),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }

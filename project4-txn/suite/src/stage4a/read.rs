@@ -25,7 +25,7 @@ pub(super) fn expect(
     Err(wrong(what, show(right, &rows), show(&seen, &rows)))
 }
 
-fn show(fact: &Fact, rows: &[Row]) -> String {
+pub(super) fn show(fact: &Fact, rows: &[Row]) -> String {
     match fact {
         Fact::Write(ts, bytes) => match Write::parse(bytes) {
             Some(write) => format!("@{ts} {}", crate::harness::rows::show_write(&write)),

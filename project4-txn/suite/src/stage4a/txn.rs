@@ -9,7 +9,7 @@ use crate::harness::world::{Store, World, wrong};
 
 holes::graded_tests!(Txn);
 
-fn show_step(step: &Step) -> String {
+pub(super) fn show_step(step: &Step) -> String {
     match step {
         Step::PutLock(key, _) => format!("put_lock of {}", text(key)),
         Step::Unlock(key) => format!("unlock of {}", text(key)),
@@ -19,22 +19,23 @@ fn show_step(step: &Step) -> String {
     }
 }
 
+pub(super) fn show_changes(changes: &[Change]) -> String {
+    let one = |change: &Change| match change {
+        Change::Put(cf, key, value) => format!("put {}", Row::parse(*cf, key, value).show()),
+        Change::Delete(cf, key) => format!("delete {cf:?} {}", key.escape_ascii()),
+        Change::DeleteRange(cf, ..) => format!("delete a range of {cf:?}"),
+    };
+    changes.iter().map(one).collect::<Vec<_>>().join(", ")
+}
+
 fn expect(store: &mut Store, start: u64, steps: Vec<Step>, right: &[Change]) -> Outcome {
     let asked = steps.iter().map(show_step).collect::<Vec<_>>().join(", ");
     let seen = store.steps(start, steps)?;
     if seen == right {
         return Ok(());
     }
-    let show = |changes: &[Change]| {
-        let one = |change: &Change| match change {
-            Change::Put(cf, key, value) => format!("put {}", Row::parse(*cf, key, value).show()),
-            Change::Delete(cf, key) => format!("delete {cf:?} {}", key.escape_ascii()),
-            Change::DeleteRange(cf, ..) => format!("delete a range of {cf:?}"),
-        };
-        changes.iter().map(one).collect::<Vec<_>>().join(", ")
-    };
     let what = format!("the changes of transaction {start} are wrong ({asked})");
-    Err(wrong(what, show(right), show(&seen)))
+    Err(wrong(what, show_changes(right), show_changes(&seen)))
 }
 
 // graded: 4A after 4A.txn, chapter-4a.md#what-a-transaction-writes

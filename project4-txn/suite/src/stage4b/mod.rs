@@ -4,6 +4,7 @@
 //! the store chooses, and garbage collection. They depend on the student's commands.
 
 mod bank;
+mod cases;
 mod commit;
 mod execute;
 mod gc;
@@ -36,6 +37,7 @@ pub fn tests() -> Vec<Test<Txn>> {
         bank::tests(),
         pessimistic::tests(),
         gc::tests(),
+        cases::tests(),
     ]
     .into_iter()
     .flatten()

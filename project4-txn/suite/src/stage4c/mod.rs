@@ -2,6 +2,7 @@
 
 mod async_commit;
 mod bank;
+mod cases;
 mod model;
 mod read_errors;
 pub mod replicated;
@@ -30,6 +31,7 @@ pub fn tests() -> Vec<Test<Txn>> {
         read_errors::tests(),
         model::tests(),
         bank::tests(),
+        cases::tests(),
     ]
     .into_iter()
     .flatten()

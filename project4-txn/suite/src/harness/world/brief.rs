@@ -1,7 +1,10 @@
 //! Short text forms of responses, for failure messages.
 
 use proto::errorpb;
-use proto::kvrpcpb::{GetResponse, KeyError, LockInfo, PrewriteResponse};
+use proto::kvrpcpb::{
+    BatchRollbackResponse, CheckTxnStatusResponse, CommitResponse, GetResponse, KeyError, KvPair,
+    LockInfo, PrewriteResponse, ResolveLockResponse, ScanResponse,
+};
 use sim::failure::show;
 
 use super::show_error;
@@ -45,6 +48,48 @@ impl Brief for PrewriteResponse {
             (None, 0, ts) => format!("{}, min_commit_ts {ts}", self.errors.brief()),
             (None, ts, _) => format!("{}, committed at {ts}", self.errors.brief()),
         }
+    }
+}
+
+impl Brief for CommitResponse {
+    fn brief(&self) -> String {
+        match &self.error {
+            Some(error) => show_error(Some(error)),
+            None => format!("committed at {}", self.commit_version),
+        }
+    }
+}
+
+impl Brief for BatchRollbackResponse {
+    fn brief(&self) -> String {
+        show_error(self.error.as_ref())
+    }
+}
+
+impl Brief for ResolveLockResponse {
+    fn brief(&self) -> String {
+        show_error(self.error.as_ref())
+    }
+}
+
+impl Brief for CheckTxnStatusResponse {
+    fn brief(&self) -> String {
+        if self.error.is_some() {
+            return show_error(self.error.as_ref());
+        }
+        let lock = self.lock_info.as_ref().map_or("no lock_info".into(), Brief::brief);
+        let (commit, ttl) = (self.commit_version, self.lock_ttl);
+        format!("{:?}, commit_version {commit}, lock_ttl {ttl}, {lock}", self.action())
+    }
+}
+
+impl Brief for ScanResponse {
+    fn brief(&self) -> String {
+        let show_pair = |pair: &KvPair| match &pair.error {
+            Some(error) => show_error(Some(error)),
+            None => format!("{} = {}", text(&pair.key), show(&pair.value)),
+        };
+        format!("[{}]", self.pairs.iter().map(show_pair).collect::<Vec<_>>().join(", "))
     }
 }
 

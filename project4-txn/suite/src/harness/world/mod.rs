@@ -201,6 +201,13 @@ impl<'w, 'a> Store<'w, 'a> {
         rows.unwrap_or_default()
     }
 
+    /// Makes a failure show these rows as the state before the last call.
+    pub(crate) fn show_before(&mut self, rows: Vec<Row>) {
+        if let Some(call) = &mut self.last_call {
+            call.before = Some(rows);
+        }
+    }
+
     /// Reads the rows before each call from now on, so that a failure can show them.
     pub(crate) fn watch_rows(&mut self) {
         self.watches_rows = true;

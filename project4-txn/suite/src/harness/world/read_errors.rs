@@ -61,7 +61,7 @@ fn with_each_bad_row<T: PartialEq>(
                 continue;
             };
             // The failure names the bad row, and shows it among the others as it should be.
-            store.last_call.iter_mut().for_each(|call| call.before = Some(rows.to_vec()));
+            store.show_before(rows.to_vec());
             let fact = format!("{how} this row: {}", row.show());
             return Err(Failure::broke("a bad row changes the result of a call", fact, seen));
         }

@@ -1,0 +1,191 @@
+//! A commit depends on the lock and the records of each key, on the order of its keys, and on its
+//! timestamp.
+
+use proto::kvrpcpb::{CommitRequest, KeyError};
+use sim::contract::Check;
+use sim::failure::Outcome;
+
+use crate::harness::cases::keys::{
+    COMMIT, KEY, NEIGHBOUR, OTHERS, START, any_state, named_keys, other_records, own_lock,
+    own_record, with_lock,
+};
+use crate::harness::cases::{self, Case, Choices, Group, check_all};
+use crate::harness::model::Key;
+use crate::harness::protocol::Txn;
+use crate::harness::rows::{Kind, Ts};
+use crate::harness::world::{World, commit};
+
+holes::graded_tests!(Txn);
+
+type Call = cases::Call<CommitRequest>;
+
+fn is_too_early(call: &Call) -> bool {
+    call.request.commit_version <= START
+}
+
+fn is_below_promise(call: &Call, key: &Key) -> bool {
+    key.own_lock(START).is_some_and(|lock| call.request.commit_version < lock.min_commit)
+}
+
+fn has_nothing_to_commit(key: &Key) -> bool {
+    let is_prewritten = key.own_lock(START).is_some_and(|lock| lock.kind != Kind::Pessimistic);
+    !is_prewritten && key.own_commit(START).is_none()
+}
+
+/// Returns the first key that must fail, with its name.
+fn first_bad_key(call: &Call) -> Option<(&[u8], &Key)> {
+    let keys = call.request.keys.iter().map(|name| (&name[..], call.before.at(name)));
+    let mut bad = keys.filter(|(_, key)| is_below_promise(call, key) || has_nothing_to_commit(key));
+    bad.next().filter(|_| !is_too_early(call))
+}
+
+/// Returns true if the call reports an error that applies to this key. A pessimistic lock with a
+/// `min_commit_ts` can have two.
+fn reports(call: &Call, (name, key): (&[u8], &Key)) -> bool {
+    match &call.response.error {
+        Some(KeyError { commit_ts_expired: Some(expired), .. }) => {
+            let promised = key.lock.as_ref().map(|lock| lock.min_commit);
+            is_below_promise(call, key)
+                && expired.key == name
+                && Some(expired.min_commit_ts) == promised
+        }
+        Some(KeyError { txn_lock_not_found: Some(missing), .. }) => {
+            has_nothing_to_commit(key) && missing.key == name
+        }
+        _ => false,
+    }
+}
+
+fn must_succeed(call: &Call) -> bool {
+    !is_too_early(call) && first_bad_key(call).is_none()
+}
+
+/// Applies a rule to each key whose lock must be committed. The rule gets the state that the key
+/// must have, and the one that it has.
+fn all_locks(call: &Call, rule: fn(&Key, &Key) -> bool) -> Option<bool> {
+    call.all_keys(&call.request.keys, |_, before, after| {
+        (must_succeed(call) && before.owned_by(START)).then(|| {
+            let mut committed = before.clone();
+            committed.commit(START, call.request.commit_version);
+            call.response.error.is_none() && rule(&committed, after)
+        })
+    })
+}
+
+const CHECKS: [Check<Call>; 9] = [
+    Check::new("4B.commit", "`abort`, if `commit_version` is not above `start_version`.", |call| {
+        let is_abort = call.response.error.as_ref().is_some_and(|error| !error.abort.is_empty());
+        is_too_early(call).then_some(is_abort)
+    }),
+    Check::new(
+        "4B.commit",
+        "for the first key that fails. ... `commit_ts_expired`: `commit_ts` is below the lock's \
+         `min_commit_ts`.",
+        |call| {
+            let bad = first_bad_key(call).filter(|(_, key)| !has_nothing_to_commit(key))?;
+            Some(reports(call, bad))
+        },
+    ),
+    Check::new(
+        "4B.commit",
+        "for the first key that fails. ... `retryable` (`errors::lock_not_found`): the transaction \
+         has neither a commit record nor a lock here. A pessimistic lock does not count.",
+        |call| first_bad_key(call).map(|bad| reports(call, bad)),
+    ),
+    Check::new(
+        "4B.commit",
+        "Replaces a lock with its commit record. A short value moves into the record. A long value \
+         is already in `default`.",
+        |call| {
+            all_locks(call, |right, seen| {
+                seen.lock.is_none() && seen.commits == right.commits && seen.values == right.values
+            })
+        },
+    ),
+    Check::new(
+        "4B.commit",
+        "Another transaction may have been rolled back at exactly `commit_ts`. Then this timestamp \
+         is in the lock's `rollback_ts`, or the key has a rollback record there. In this case, the \
+         new record has the flag `has_overlapped_rollback`.",
+        |call| all_locks(call, |right, seen| seen.dead == right.dead),
+    ),
+    Check::new(
+        "4B.commit",
+        "If this transaction has no lock on the key, its record decides whether the call succeeds. \
+         A repeated commit changes nothing ... Another transaction's lock on the key does not matter.",
+        |call| {
+            call.all_keys(&call.request.keys, |_, before, after| {
+                let is_repeated = must_succeed(call) && !before.owned_by(START);
+                is_repeated.then(|| call.response.error.is_none() && after == before)
+            })
+        },
+    ),
+    Check::new("4B.commit", "The response has the timestamp of the last key's commit", |call| {
+        let last = call.request.keys.last().filter(|_| must_succeed(call))?;
+        Some(Some(call.response.commit_version) == call.after.at(last).own_commit(START))
+    }),
+    Check::new("4B.commit", "or the request's if there are no keys.", |call| {
+        let is_empty = must_succeed(call) && call.request.keys.is_empty();
+        is_empty.then_some(call.response.commit_version == call.request.commit_version)
+    }),
+    Check::new("4B.commit", "Commits all keys of the request, or none.", |call| {
+        let keys = if must_succeed(call) { &call.request.keys[..] } else { &[] };
+        Some(call.changes_only(keys))
+    }),
+];
+
+fn locked(choices: &mut Choices) -> Case<CommitRequest> {
+    let mut key = own_lock(choices);
+    let min_commit = choices.of(&[0, COMMIT - 1, COMMIT, COMMIT + 1]);
+    let rollbacks = choices.of::<&[Ts]>(&[&[], &[COMMIT], &[40], &[40, COMMIT, 27]]);
+    if let Some(lock) = &mut key.lock {
+        lock.min_commit = lock.min_commit.max(min_commit);
+        lock.rollbacks = rollbacks.to_vec();
+    }
+    if choices.flag() {
+        key.protected =
+            key.dead.iter().copied().filter(|at| !key.commits.contains_key(at)).collect();
+    }
+    Case::new(key, commit(START, COMMIT, &[KEY]))
+}
+
+/// Returns a commit of a key with these records, on which the transaction has no lock.
+fn unlocked(choices: &mut Choices, records: fn(&mut Choices) -> Key) -> Case<CommitRequest> {
+    let key = records(choices);
+    let key = with_lock(choices, key, &OTHERS);
+    Case::new(key, commit(START, choices.of(&[COMMIT, 25, 45]), &[KEY]))
+}
+
+/// Returns a commit in a store with two keys. Its timestamp may differ from that of the keys that
+/// are already committed.
+fn several_keys(choices: &mut Choices, times: &[Ts]) -> Case<CommitRequest> {
+    let (mut key, neighbour) = (any_state(choices), any_state(choices));
+    let min_commit = choices.of(&[0, 40]);
+    key.lock.iter_mut().for_each(|lock| lock.min_commit = min_commit);
+    let request = commit(START, choices.of(times), named_keys(choices));
+    Case::new(key, request).with(NEIGHBOUR, neighbour)
+}
+
+fn no_keys(choices: &mut Choices) -> Case<CommitRequest> {
+    Case::new(any_state(choices), commit(START, choices.of(&[COMMIT, START, 0]), &[]))
+}
+
+// graded: 4B after 4B.commit, chapter-4b.md#commit, since 0.1.18
+/// Every commit keeps the contracts of its three functions, in every small case.
+///
+/// The test goes through each kind of lock, short histories, one key and two, and commit timestamps
+/// around each bound. Each commit that changes something is sent twice.
+///
+/// Hint: the failing case is as simple as the test could make it. So each of its rows and fields
+/// may be a condition of the mistake.
+fn every_small_commit_keeps_the_contracts(run: &mut World) -> Outcome {
+    let groups = [
+        Group::Triples(locked),
+        Group::Pairs(|choices| unlocked(choices, other_records)),
+        Group::Pairs(|choices| unlocked(choices, own_record)),
+        Group::Triples(|choices| several_keys(choices, &[COMMIT, START + 1, 40])),
+        Group::Pairs(|choices| several_keys(choices, &[START, START - 1, 0])),
+        Group::Pairs(no_keys),
+    ];
+    check_all(run, &CHECKS, &groups)
+}
