@@ -117,12 +117,10 @@ pub(crate) fn other_records(choices: &mut Choices) -> Key {
 /// Returns a key on which [`START`] has committed or was rolled back, among other records.
 pub(crate) fn own_record(choices: &mut Choices) -> Key {
     let mut key = other_records(choices);
-    let (intent, is_protected) = (choices.of(&ANY_COMMIT), choices.flag());
-    // A rollback is as frequent as all commits together, because it takes another path.
-    if choices.flag() || intent.is_none() {
-        key.add_rollback(START, is_protected);
-    } else {
-        key.add_commit((START, COMMIT), intent);
+    let is_protected = choices.flag();
+    match choices.of(&ANY_COMMIT) {
+        None => key.add_rollback(START, is_protected),
+        intent => key.add_commit((START, COMMIT), intent),
     }
     key
 }

@@ -119,7 +119,10 @@ impl Store<'_, '_> {
     /// # Errors
     /// As [`Store::in_memory`](super::Store::in_memory), and if the call waits.
     pub fn try_call<Q: Responds>(&mut self, request: &Q) -> Outcome<Result<Q::Response, Trouble>> {
-        let number = self.begin(vec![request.call()])?[0];
+        // Only a failure needs the text form, which is slow for long values.
+        let call =
+            Call { method: Q::METHOD, request: request.encode_to_vec(), text: String::new() };
+        let number = self.begin(vec![call])?[0];
         self.answer(number)?.ok_or_else(|| stuck(&request.call()))
     }
 

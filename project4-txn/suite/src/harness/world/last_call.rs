@@ -24,6 +24,17 @@ const NEWEST: usize = 2;
 /// The values of fields that are not set.
 const UNSET: [&str; 6] = [": 0,", ": false,", ": None,", ": [],", ": b\"\",", ": \"\","];
 
+/// The fields whose value is an enum, when they are not set.
+const UNSET_ENUMS: [&str; 7] = [
+    "priority: Normal,",
+    "isolation_level: Si,",
+    "disk_full_opt: NotAllowedOnFull,",
+    "api_version: V1,",
+    "request_origin: Unknown,",
+    "assertion_level: Off,",
+    "wake_up_mode: WakeUpModeNormal,",
+];
+
 /// A call, or several at the same instant.
 pub(super) struct LastCall {
     asked: Asked,
@@ -117,7 +128,7 @@ fn newest(rows: &[Row]) -> Vec<Row> {
 
 /// Joins the fields that are set, and shortens long values.
 fn one_line(fields: &str) -> String {
-    let is_set = |line: &&str| !UNSET.iter().any(|unset| line.ends_with(unset));
+    let is_set = |line: &&str| !UNSET.iter().chain(&UNSET_ENUMS).any(|unset| line.ends_with(unset));
     let shortened = |line: &str| match line.char_indices().nth(48) {
         Some((at, _)) => format!("{}...\",", &line[..at]),
         None => line.to_owned(),

@@ -9,8 +9,8 @@ use sim::failure::Outcome;
 use crate::harness::cases::keys::{Intent, KEY, LOCKS, NEIGHBOUR, OTHERS, with_lock};
 use crate::harness::cases::{Choices, Group, try_all};
 use crate::harness::model::{Key, Model};
-use crate::harness::protocol::{Change, Fact, Question, Trouble, Txn};
-use crate::harness::rows::{Kind, Row, Ts};
+use crate::harness::protocol::{Cf, Change, Fact, Question, Trouble, Txn};
+use crate::harness::rows::{Kind, Row, Ts, lock_key};
 use crate::harness::world::{Store, World};
 use crate::stage4a::read::{record, show};
 
@@ -252,16 +252,27 @@ fn check_all(run: &mut World, checks: &[Check<Call>], groups: &[Group<Case>]) ->
 
 fn show_answer(call: &Call) -> String {
     let rows = call.case.before.rows();
+    let show_fact = |fact: &Fact| match fact {
+        Fact::Bytes(lock) if call.case.question == Question::Lock => {
+            Row::parse(Cf::Lock, &lock_key(KEY), lock).show()
+        }
+        _ => show(fact, &rows),
+    };
     let seen = match &call.answer {
-        Ok(fact) => show(fact, &rows),
+        Ok(fact) => show_fact(fact),
         Err(trouble) => format!("the error \"{}\"", trouble.text),
     };
-    match call.case.damage {
+    let result = match call.case.damage {
         Some((index, _)) => {
             format!("it returns {seen}, although this row is damaged: {}", rows[index].show())
         }
         None if call.misses_value() => format!("it returns {seen}, not an error"),
-        None => format!("it returns {seen}, not {}", show(&call.right(), &rows)),
+        None => format!("it returns {seen}, not {}", show_fact(&call.right())),
+    };
+    if call.key().protected.is_empty() {
+        result
+    } else {
+        format!("{result}; the rollback records are protected")
     }
 }
 

@@ -181,8 +181,8 @@ fn no_keys(choices: &mut Choices) -> Case<CommitRequest> {
 fn every_small_commit_keeps_the_contracts(run: &mut World) -> Outcome {
     let groups = [
         Group::Triples(locked),
-        Group::Pairs(|choices| unlocked(choices, other_records)),
-        Group::Pairs(|choices| unlocked(choices, own_record)),
+        Group::Triples(|choices| unlocked(choices, other_records)),
+        Group::Triples(|choices| unlocked(choices, own_record)),
         Group::Triples(|choices| several_keys(choices, &[COMMIT, START + 1, 40])),
         Group::Pairs(|choices| several_keys(choices, &[START, START - 1, 0])),
         Group::Pairs(no_keys),

@@ -63,7 +63,7 @@ impl Call {
     }
 }
 
-const CHECKS: [Check<Call>; 6] = [
+const CHECKS: [Check<Call>; 5] = [
     Check::new(
         "4B.execute",
         "The changes are written in one batch, with a context whose `term` is the reader's. ... \
@@ -79,6 +79,12 @@ const CHECKS: [Check<Call>; 6] = [
     }),
     Check::new(
         "4B.execute",
+        "A successful write wakes the requests that wait for the changed locks, and removes the \
+         memory locks of these keys. A failed write does neither.",
+        |call| call.releases_awaited_key().then_some(call.is_woken == call.case.fault.is_none()),
+    ),
+    Check::new(
+        "4B.execute",
         "The changes are written in one batch ... If the storage fails, the write may have \
          happened, unless the error is definite.",
         |call| {
@@ -90,14 +96,6 @@ const CHECKS: [Check<Call>; 6] = [
             Some(call.answer.is_err() && is_whole)
         },
     ),
-    Check::new(
-        "4B.execute",
-        "A successful write wakes the requests that wait for the changed locks",
-        |call| (call.releases_awaited_key() && call.case.fault.is_none()).then_some(call.is_woken),
-    ),
-    Check::new("4B.execute", "A failed write does neither.", |call| {
-        (call.releases_awaited_key() && call.case.fault.is_some()).then_some(!call.is_woken)
-    }),
 ];
 
 /// Returns the store before each command.

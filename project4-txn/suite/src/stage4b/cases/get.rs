@@ -90,8 +90,16 @@ enum Excuse {
     Bypassed(usize),
 }
 
-/// Returns a read that meets a lock. Without `excuses`, the lock blocks it.
-fn locked(choices: &mut Choices, excuses: &[Excuse]) -> Case<GetRequest> {
+/// Returns a key with at most one commit and one rollback.
+fn few_records(choices: &mut Choices) -> Key {
+    let mut key = Key::default();
+    key.add_commit(choices.of(&[(10, 15), (25, COMMIT), (40, 45)]), choices.of(&ANY_COMMIT));
+    key.dead.extend(choices.of(&[None, Some(16)]));
+    key
+}
+
+/// Returns a read that meets a lock on this key. Without `excuses`, the lock blocks it.
+fn locked(choices: &mut Choices, mut key: Key, excuses: &[Excuse]) -> Case<GetRequest> {
     // The third reader comes after the lock has expired.
     let at = choices.of(&[COMMIT, Ts::MAX, ms(2 * TTL)]);
     // No timestamp is above the maximum.
@@ -113,9 +121,6 @@ fn locked(choices: &mut Choices, excuses: &[Excuse]) -> Case<GetRequest> {
             bypass.insert(place.min(bypass.len()), start);
         }
     }
-    let mut key = Key::default();
-    key.add_commit(choices.of(&[(10, 15), (25, COMMIT), (40, 45)]), choices.of(&ANY_COMMIT));
-    key.dead.extend(choices.of(&[None, Some(16)]));
     let lock = key.add_lock(start, intent);
     lock.primary = choices.of(&[ELSEWHERE, KEY]).to_vec();
     lock.for_update = lock.for_update.max(choices.of(&[0, start, start.max(latest + 1)]));
@@ -129,7 +134,7 @@ fn locked(choices: &mut Choices, excuses: &[Excuse]) -> Case<GetRequest> {
 }
 
 /// Returns a read that may pass a lock, for one reason or for two.
-fn excused(choices: &mut Choices) -> Case<GetRequest> {
+fn excused(choices: &mut Choices, key: Key) -> Case<GetRequest> {
     const EXCUSES: [Excuse; 6] = [
         Excuse::Kind(Intent::Lock),
         Excuse::Kind(Intent::Pessimistic),
@@ -140,7 +145,7 @@ fn excused(choices: &mut Choices) -> Case<GetRequest> {
     ];
     let (first, second) = (choices.of(&EXCUSES), choices.of(&EXCUSES));
     let count = choices.of(&[1, 2]);
-    locked(choices, &[first, second][..count])
+    locked(choices, key, &[first, second][..count])
 }
 
 // graded: 4B after 4B.blocks, chapter-4b.md#reading, since 0.1.18
@@ -153,8 +158,17 @@ fn excused(choices: &mut Choices) -> Case<GetRequest> {
 fn every_small_read_keeps_the_contracts(run: &mut World) -> Outcome {
     let groups = [
         Group::Pairs(unlocked),
-        Group::Triples(|choices| locked(choices, &[])),
-        Group::Triples(excused),
+        // A lock without records comes first, because it shows which hole has the mistake.
+        Group::Pairs(|choices| locked(choices, Key::default(), &[])),
+        Group::Pairs(|choices| excused(choices, Key::default())),
+        Group::Triples(|choices| {
+            let key = few_records(choices);
+            locked(choices, key, &[])
+        }),
+        Group::Triples(|choices| {
+            let key = few_records(choices);
+            excused(choices, key)
+        }),
     ];
     check_all(run, &CHECKS, &groups)
 }

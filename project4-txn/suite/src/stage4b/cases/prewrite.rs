@@ -305,6 +305,7 @@ fn every_small_prewrite_keeps_the_contracts(run: &mut World) -> Outcome {
     let groups = [
         Group::Triples(|choices| locking(choices, false)),
         Group::Triples(first_attempt),
+        Group::Triples(|choices| behind_a_lock(choices, |_| Key::default())),
         Group::Pairs(|choices| behind_a_lock(choices, other_records)),
         Group::Pairs(repeated),
         Group::Triples(late),

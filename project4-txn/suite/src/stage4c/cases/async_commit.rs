@@ -5,7 +5,7 @@ use proto::kvrpcpb::CheckTxnStatusRequest;
 use sim::contract::Check;
 use sim::failure::Outcome;
 
-use crate::harness::cases::keys::{Intent, KEY, START, make_async};
+use crate::harness::cases::keys::{COMMIT, Intent, KEY, START, make_async};
 use crate::harness::cases::{self, Case, Choices, Group, check_all};
 use crate::harness::model::Key;
 use crate::harness::protocol::Txn;
@@ -92,10 +92,11 @@ enum Change {
     Committed,
 }
 
-fn locked_key(choices: &mut Choices) -> Key {
+/// Returns a key with an async-commit lock, whose `min_commit_ts` may be the largest of all.
+fn locked_key(choices: &mut Choices, is_largest: bool) -> Key {
     let mut key = Key::default();
     let lock = key.add_lock(START, choices.of(&[Intent::Put, Intent::Delete, Intent::Lock]));
-    lock.min_commit = choices.of(&[START + 1, 25, 30]);
+    lock.min_commit = if is_largest { COMMIT } else { START + 1 };
     make_async(lock);
     key
 }
@@ -117,9 +118,12 @@ fn expired(
     counts: &[usize],
     changes: &[Change],
 ) -> Case<CheckTxnStatusRequest> {
-    let mut primary = locked_key(choices);
-    let names = choices.of(&[[b"r", b"s", b"t"], [b"t", b"a", b"s"]]);
-    let mut others = names.map(|name| (name, locked_key(choices), choices.of(changes))).to_vec();
+    let largest = choices.of(&[KEY, b"r", b"s", b"t"]);
+    let mut primary = locked_key(choices, largest == KEY);
+    let names = choices.of(&[[b"r", b"s", b"t"], [b"t", b"r", b"s"]]);
+    let mut others = names
+        .map(|name| (name, locked_key(choices, largest == name), choices.of(changes)))
+        .to_vec();
     others.truncate(choices.of(counts));
     let listed: Vec<Vec<u8>> = others.iter().map(|(name, ..)| name.to_vec()).collect();
     primary.lock.iter_mut().for_each(|lock| lock.secondaries = Some(listed.clone()));
@@ -146,9 +150,10 @@ fn expired(
 fn every_small_async_commit_keeps_the_contract(run: &mut World) -> Outcome {
     use Change::{Committed, Missing, Ordinary, RolledBack};
     let groups = [
-        Group::Pairs(|choices| expired(choices, &[0, 1, 2, 3], &[Change::None])),
+        Group::Triples(|choices| expired(choices, &[0, 1, 2, 3], &[Change::None])),
         Group::Pairs(|choices| expired(choices, &[2, 3], &[Change::None, Missing])),
         Group::Pairs(|choices| expired(choices, &[2, 3], &[Change::None, Ordinary])),
+        Group::Pairs(|choices| expired(choices, &[2, 3], &[Change::None, Committed])),
         Group::Pairs(|choices| {
             expired(choices, &[1, 2, 3], &[Change::None, Missing, RolledBack, Ordinary, Committed])
         }),

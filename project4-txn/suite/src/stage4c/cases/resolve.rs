@@ -42,10 +42,7 @@ fn must_fail(call: &Call) -> bool {
 type Rule = fn(&[u8], (&Lock, Ts), &Key, &Key) -> Option<bool>;
 
 /// Applies a rule to each key whose lock must be resolved.
-fn all_locks(
-    call: &Call,
-    rule: Rule,
-) -> Option<bool> {
+fn all_locks(call: &Call, rule: Rule) -> Option<bool> {
     let names: Vec<&[u8]> = call.before.names().filter(|_| !must_fail(call)).collect();
     call.all_keys(&names, |name, before, after| rule(name, fate(call, name)?, before, after))
 }

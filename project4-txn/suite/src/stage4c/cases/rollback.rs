@@ -143,12 +143,15 @@ fn unlocked(choices: &mut Choices, records: fn(&mut Choices) -> Key) -> Case<Bat
     Case::new(with_lock(choices, key, &OTHERS), rollback(START, &[KEY]))
 }
 
-/// Returns a key whose async-commit lock may be able to commit at [`START`].
+/// Returns a key whose async-commit lock can commit at [`START`].
 pub(super) fn async_lock_of_another(choices: &mut Choices) -> Key {
     let key = earlier_records(choices);
     let mut key = with_lock(choices, key, &OTHERS[1..3]);
     let has_notes = choices.flag();
     if let Some(lock) = &mut key.lock {
+        // A pessimistic transaction may prewrite a key without a check for conflicts. So its lock
+        // can lie above a commit at `START`, and still be able to commit there.
+        (lock.for_update, lock.min_commit) = (lock.for_update.min(lock.start), 0);
         make_async(lock);
         if has_notes && lock.secondaries.is_some() {
             lock.rollbacks = key.dead.iter().copied().collect();
@@ -176,8 +179,8 @@ fn several_keys(choices: &mut Choices) -> Case<BatchRollbackRequest> {
 fn every_small_rollback_keeps_the_contracts(run: &mut World) -> Outcome {
     let groups = [
         Group::Triples(locked),
-        Group::Pairs(|choices| unlocked(choices, other_records)),
-        Group::Pairs(|choices| unlocked(choices, own_record)),
+        Group::Triples(|choices| unlocked(choices, other_records)),
+        Group::Triples(|choices| unlocked(choices, own_record)),
         Group::Pairs(|choices| Case::new(async_lock_of_another(choices), rollback(START, &[KEY]))),
         Group::Triples(several_keys),
     ];

@@ -32,10 +32,7 @@ fn keys_in_range(call: &Call) -> Vec<&[u8]> {
 type Rule = fn(Option<&Lock>, Option<&[u8]>, Option<&KvPair>) -> Option<bool>;
 
 /// Applies a rule to each key of the range.
-fn all_keys(
-    call: &Call,
-    rule: Rule,
-) -> Option<bool> {
+fn all_keys(call: &Call, rule: Rule) -> Option<bool> {
     call.all_keys(&keys_in_range(call), |name, key, _| {
         let pair = call.response.pairs.iter().find(|pair| pair.key == name);
         rule(key.blocking_lock(call.request.version), key.value(call.request.version), pair)
@@ -96,9 +93,19 @@ fn add_any_lock(choices: &mut Choices, key: &mut Key) {
 
 /// Returns a key that neither cursor meets, or one of them, or both.
 fn beside(choices: &mut Choices) -> Key {
+    let (put, delete, lock) = (Some(Intent::Put), Some(Intent::Delete), Some(Intent::Lock));
+    let (committed, locked) = choices.of(&[
+        (None, None),
+        (put, None),
+        (None, put),
+        (put, put),
+        (delete, None),
+        (None, lock),
+        (put, lock),
+    ]);
     let mut key = Key::default();
-    key.add_commit((10, 15), choices.of(&[None, Some(Intent::Put), Some(Intent::Delete)]));
-    if let Some(intent) = choices.of(&[None, Some(Intent::Put), Some(Intent::Lock)]) {
+    key.add_commit((10, 15), committed);
+    if let Some(intent) = locked {
         key.add_lock(START, intent);
     }
     key
@@ -110,6 +117,12 @@ fn any_request(choices: &mut Choices) -> ScanRequest {
     let reverse = choices.flag();
     let (from, to) = if reverse { (high, low) } else { (low, high) };
     ScanRequest { reverse, end_key: to.into(), ..scan(from, 10, choices.of(&[COMMIT, Ts::MAX])) }
+}
+
+fn two_keys(choices: &mut Choices) -> Case<ScanRequest> {
+    let (key, neighbour) = (beside(choices), beside(choices));
+    let request = ScanRequest { reverse: choices.flag(), ..scan(b"", 10, COMMIT) };
+    Case::new(key, request).with(NEIGHBOUR, neighbour)
 }
 
 fn three_keys(choices: &mut Choices) -> Case<ScanRequest> {
@@ -162,9 +175,8 @@ fn long_history(choices: &mut Choices) -> Case<ScanRequest> {
 fn every_small_scan_keeps_the_contracts(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let (mut checks, mut cost) = (Checks::new(&CHECKS), Checks::new(&COST));
-    let short = try_all(&[Group::Triples(three_keys)], &mut |case| {
-        check_case(&mut store, &mut checks, case)
-    })?;
+    let groups = [Group::Triples(two_keys), Group::Triples(three_keys)];
+    let short = try_all(&groups, &mut |case| check_case(&mut store, &mut checks, case))?;
     let long = try_all(&[Group::Pairs(long_history)], &mut |case| {
         let rows = case.before.rows();
         check_case(&mut store, &mut checks, case)?;

@@ -260,7 +260,8 @@ fn behind_an_async_lock(choices: &mut Choices) -> Case<Request> {
 /// Every status check keeps the contracts of `check_txn_status` and `live_lock`, in every small case.
 ///
 /// The test goes through each kind of lock, short histories, the request's flags, and times on both
-/// sides of each limit. Each check that changes something is sent twice.
+/// sides of each limit. Each check that changes something is sent twice. A timestamp has its
+/// milliseconds above 18 bits, so 786694144 is the beginning of millisecond 3001.
 ///
 /// Hint: the failing case is as simple as the test could make it. So each of its rows and flags may
 /// be a condition of the mistake.
@@ -268,7 +269,7 @@ fn every_small_status_check_keeps_the_contracts(run: &mut World) -> Outcome {
     let groups = [
         Group::Triples(|choices| locked(choices, false)),
         Group::Triples(|choices| locked(choices, true)),
-        Group::Pairs(|choices| unlocked(choices, own_record)),
+        Group::Triples(|choices| unlocked(choices, own_record)),
         Group::Triples(|choices| unlocked(choices, other_records)),
         Group::Pairs(behind_an_async_lock),
     ];
