@@ -236,12 +236,13 @@ fn check_all(run: &mut World, checks: &[Check<Call>], groups: &[Group<Case>]) ->
     let mut checks = Checks::new(checks);
     let count = try_all(groups, &mut |case| {
         let rows = case.before.rows();
-        store.reload(&rows)?;
+        let mut on_disk = rows.clone();
         if let Some((index, bytes)) = case.damage
             && let Change::Put(cf, key, _) = rows[index].change()
         {
-            store.load([Row::Strange(cf, key, bytes.to_vec())])?;
+            on_disk[index] = Row::Strange(cf, key, bytes.to_vec());
         }
+        store.reload(&on_disk)?;
         let answer = store.try_ask(KEY, case.question);
         store.show_before(rows);
         let call = Call { case, answer: answer? };
@@ -305,7 +306,7 @@ fn every_small_value_keeps_the_contracts(run: &mut World) -> Outcome {
     const QUESTIONS: [fn(Ts) -> Question; 2] = [Question::SeekChange, Question::Value];
     let groups = [
         Group::Triples(|choices| intact(choices, &QUESTIONS)),
-        Group::Pairs(|choices| damaged(choices, &QUESTIONS)),
+        Group::Triples(|choices| damaged(choices, &QUESTIONS)),
         Group::Pairs(lost_value),
     ];
     check_all(run, &VALUES, &groups)
@@ -322,7 +323,7 @@ fn every_small_history_keeps_the_contracts(run: &mut World) -> Outcome {
     const QUESTIONS: [fn(Ts) -> Question; 2] = [Question::Record, |_| Question::NewestCommit];
     let groups = [
         Group::Triples(|choices| intact(choices, &QUESTIONS)),
-        Group::Pairs(|choices| damaged(choices, &QUESTIONS)),
+        Group::Triples(|choices| damaged(choices, &QUESTIONS)),
     ];
     check_all(run, &RECORDS, &groups)
 }

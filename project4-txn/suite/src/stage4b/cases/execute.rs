@@ -179,7 +179,7 @@ fn run_command(store: &mut Store, case: Case) -> Outcome<Call> {
         store.become_replica()?;
     }
     store.set_term(case.term)?;
-    let context = Some(case.context.clone());
+    let context = Some(case.context.clone()).filter(|context| *context != Context::default());
     let mut waiter = None;
     if let Some(key) = case.awaited {
         let request = PessimisticLockRequest { context: context.clone(), ..lock(40, 40, &[key]) };

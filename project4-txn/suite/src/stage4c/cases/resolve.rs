@@ -47,16 +47,18 @@ fn all_locks(call: &Call, rule: Rule) -> Option<bool> {
     call.all_keys(&names, |name, before, after| rule(name, fate(call, name)?, before, after))
 }
 
-const CHECKS: [Check<Call>; 5] = [
+const CHECKS: [Check<Call>; 6] = [
     Check::new("4C.resolve_lock", "A `commit_ts` of 0 means a rollback.", |call| {
-        all_locks(call, |name, (lock, commit), before, after| {
+        all_locks(call, |_, (lock, commit), before, after| {
             (commit == 0).then(|| {
-                let has_mark =
-                    is_protected(after, lock.start).is_none_or(|mark| mark || lock.primary != name);
-                is_recorded(before, after, lock.start)
-                    && is_removed(before, after, lock.start)
-                    && has_mark
+                is_recorded(before, after, lock.start) && is_removed(before, after, lock.start)
             })
+        })
+    }),
+    // This is what `put_rollback` asks of its callers.
+    Check::new("4C.resolve_lock", "Set `protected` if it may be the primary.", |call| {
+        all_locks(call, |name, (lock, commit), _, after| {
+            is_protected(after, lock.start).filter(|_| commit == 0 && lock.primary == name)
         })
     }),
     Check::new(
