@@ -1,8 +1,8 @@
 //! Goes through the combinations of a test's dimensions, and finds the simplest one that fails.
 //!
-//! A function builds a case, and asks [`Choices`] wherever the case could differ. Each question is a
-//! *dimension*. The product of a dozen dimensions has millions of cases. So a [`Group`] has only as
-//! many that all values of any two or three dimensions meet in one of them.
+//! A function builds a case, and asks [`Choices`] wherever the case could differ. Each question is
+//! a *dimension*. The product of a dozen dimensions has millions of cases. So a [`Group`] has only
+//! as many that all values of any two or three dimensions meet in one of them.
 
 use sim::failure::{Failure, Outcome};
 use sim::rng::Rng;

@@ -68,8 +68,8 @@ impl<Q: Responds> Call<Q> {
         names.all(|name| is_named(name) || self.before.at(name) == self.after.at(name))
     }
 
-    /// Returns whether all of these keys keep a rule, or `None` if it applies to none. The rule gets
-    /// a key's name, and its state before and after the call.
+    /// Returns whether all of these keys keep a rule, or `None` if it applies to none. The rule
+    /// gets a key's name, and its state before and after the call.
     pub fn all_keys(
         &self,
         names: &[impl AsRef<[u8]>],

@@ -118,7 +118,8 @@ const VALUES: [Check<Call>; 4] = [
 const RECORDS: [Check<Call>; 5] = [
     Check::new(
         "4A.find_record",
-        "Every record of this transaction but a `Rollback` is a commit, even one of the kind `Lock`.",
+        "Every record of this transaction but a `Rollback` is a commit, even one of the kind \
+         `Lock`.",
         |call| {
             let Question::Record(start) = call.case.question else { return None };
             call.is_right_if(call.key().own_commit(start).is_some())
@@ -143,7 +144,8 @@ const RECORDS: [Check<Call>; 5] = [
     ),
     Check::new(
         "4A.find_record",
-        "Returns the newest commit of `key`, of any kind except a rollback, and its commit timestamp.",
+        "Returns the newest commit of `key`, of any kind except a rollback, and its commit \
+         timestamp.",
         |call| call.is_right_if(call.case.question == Question::NewestCommit),
     ),
     Check::new("4A.find_record", ERRORS, Call::reports_damage),

@@ -112,7 +112,8 @@ const CHECKS: [Check<Call>; 9] = [
     Check::new(
         "4B.commit",
         "If this transaction has no lock on the key, its record decides whether the call succeeds. \
-         A repeated commit changes nothing ... Another transaction's lock on the key does not matter.",
+         A repeated commit changes nothing ... Another transaction's lock on the key does not \
+         matter.",
         |call| {
             call.all_keys(&call.request.keys, |_, before, after| {
                 let is_repeated = must_succeed(call) && !before.owned_by(START);

@@ -73,8 +73,8 @@ fn new_lock(call: &Call) -> Option<&Lock> {
     call.key().1.own_lock(START).filter(|_| is_free(call))
 }
 
-/// Returns true if the lock has the largest of these values: the request's, that of the lock which it
-/// replaces, and the promise of an async commit.
+/// Returns true if the lock has the largest of these values: the request's, that of the lock which
+/// it replaces, and the promise of an async commit.
 fn has_largest_bounds(call: &Call, lock: &Lock) -> bool {
     let (request, own) = (&call.request, call.key().0.own_lock(START));
     let (own_ttl, own_min_commit) = own.map_or((0, 0), |own| (own.ttl, own.min_commit));
@@ -180,7 +180,8 @@ const CHECKS: [Check<Call>; 12] = [
     Check::new(
         "4B.prewrite",
         "It may replace `own`, a pessimistic lock of this transaction. Others rely on that lock, \
-         so neither its time to live nor its `min_commit_ts` may shrink, and its `rollback_ts` stay.",
+         so neither its time to live nor its `min_commit_ts` may shrink, and its `rollback_ts` \
+         stay.",
         |call| {
             let (own, lock) = (call.key().0.own_lock(START)?, new_lock(call)?);
             let has_rollbacks = own.rollbacks.iter().all(|start| lock.rollbacks.contains(start));

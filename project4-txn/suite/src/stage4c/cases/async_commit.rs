@@ -112,7 +112,8 @@ fn changed(mut key: Key, change: Change) -> Key {
     key
 }
 
-/// Returns a status check of an expired transaction, each of whose secondaries has one of `changes`.
+/// Returns a status check of an expired transaction, each of whose secondaries has one of
+/// `changes`.
 fn expired(
     choices: &mut Choices,
     counts: &[usize],

@@ -1,5 +1,5 @@
-//! A resolve depends on the lock and the records of each key, on the outcomes in the request, and on
-//! whether the request lists its keys.
+//! A resolve depends on the lock and the records of each key, on the outcomes in the request, and
+//! on whether the request lists its keys.
 
 use proto::kvrpcpb::{ResolveLockRequest, TxnInfo};
 use sim::contract::Check;

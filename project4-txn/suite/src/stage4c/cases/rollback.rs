@@ -171,8 +171,8 @@ fn several_keys(choices: &mut Choices) -> Case<BatchRollbackRequest> {
 // graded: 4C after 4C.rollback, chapter-4c.md#rollback, since 0.1.18
 /// Every rollback keeps the contracts of its four functions, in every small case.
 ///
-/// The test goes through each kind of lock, short histories, and one key and two. Each rollback that
-/// changes something is sent twice.
+/// The test goes through each kind of lock, short histories, and one key and two. Each rollback
+/// that changes something is sent twice.
 ///
 /// Hint: the failing case is as simple as the test could make it. So each of its rows may be a
 /// condition of the mistake.

@@ -1,5 +1,5 @@
-//! A status check depends on the primary's lock and records, on the request's four flags, and on its
-//! two timestamps.
+//! A status check depends on the primary's lock and records, on the request's four flags, and on
+//! its two timestamps.
 
 use proto::kvrpcpb::{Action, CheckTxnStatusRequest, CheckTxnStatusResponse};
 use sim::contract::Check;
@@ -257,7 +257,8 @@ fn behind_an_async_lock(choices: &mut Choices) -> Case<Request> {
 }
 
 // graded: 4C after 4C.check_txn_status, chapter-4c.md#status, since 0.1.18
-/// Every status check keeps the contracts of `check_txn_status` and `live_lock`, in every small case.
+/// Every status check keeps the contracts of `check_txn_status` and `live_lock`, in every small
+/// case.
 ///
 /// The test goes through each kind of lock, short histories, the request's flags, and times on both
 /// sides of each limit. Each check that changes something is sent twice. A timestamp has its
