@@ -121,6 +121,17 @@ fn a_starter_hunts_in_a_checkpoint_and_says_so_when_there_is_none() {
 }
 
 #[test]
+fn a_hunt_hides_the_hole_and_the_sentence_of_a_broken_contract() {
+    let course = with_bugs("hunt-contract");
+    let broke = "two values differ that have to be equal";
+    course.replace("kv/tests/main.rs", broke, "`1.get` breaks its contract in the last call");
+    course.replace("kv/tests/main.rs", "expected: {", "the contract says: {");
+    let story = hunt(&course, "hunt-contract-1", &["1-01", "--seed", "7"]).read("README.md");
+    assert!(story.contains("fact    seen:     None"), "{story}");
+    assert!(!story.contains("1.get") && !story.contains("the contract says"), "{story}");
+}
+
+#[test]
 fn a_bug_can_be_chosen_by_its_id() {
     let course = with_bugs("hunt-by-id");
     let other = "        stored_under_this_key.cloned().and(None)";

@@ -161,8 +161,13 @@ fn red(
 
 /// Renders the README of the hunt. It shows the failure, but not the rule that is broken.
 fn story(stage: &Stage, shown: &Outcome) -> String {
-    let mut lines = vec![shown.broke.clone(), String::new()];
-    lines.extend(shown.facts.iter().map(|fact| format!("fact    {fact}")));
+    // The failure of a contract begins with its hole, and its first fact is the broken sentence.
+    let (broke, hidden_facts) = match shown.broken_contract() {
+        Some(_) => ("the last call of the case below has a wrong result", 1),
+        None => (shown.broke.as_str(), 0),
+    };
+    let mut lines = vec![broke.to_owned(), String::new()];
+    lines.extend(shown.facts.iter().skip(hidden_facts).map(|fact| format!("fact    {fact}")));
     for (title, text) in [
         (
             "the shortest schedule that still fails:",
