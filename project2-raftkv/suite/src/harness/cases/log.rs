@@ -69,9 +69,9 @@ fn observe(bench: &mut Bench<'_, '_>, case: &Case) -> Outcome<Call> {
                 compacted = compacted.max(*index);
                 call.needed.retain(|entry| entry.index > *index);
                 // The last round may stay.
-                let earlier = rounds.iter().rev().skip(1);
-                let useless = earlier.filter(|round| round.iter().all(|old| old.index <= *index));
-                call.useless.extend(useless.map(|round| round[0].clone()));
+                // A round ends before the next one, which may have replaced its last entries.
+                let useless = rounds.windows(2).filter(|pair| pair[1][0].index <= index + 1);
+                call.useless.extend(useless.map(|pair| pair[0][0].clone()));
             }
             Op::State(..) | Op::Clear(_) => {}
         }

@@ -8,13 +8,13 @@ use sim::failure::Outcome;
 use sim::harness::Run;
 
 use super::{
-    MEMBERS, MEMBERS_OF_LEARNER, STRANGER, SUCCESSOR, changed, next_change, without_range,
+    MEMBERS, MEMBERS_OF_LEARNER, STRANGER, SUCCESSOR, changed, in_term, next_change, without_range,
 };
 use crate::harness::store::cases::{
     Call, Case, Check, Checks, FinishedJob, SharedStore, Slot, check_all, slots,
 };
 use crate::harness::store::script::{
-    LEADER, ME, PARENT, at_conf_ver, header, heartbeat, raft, tombstone, vote_request,
+    LEADER, ME, OTHER, PARENT, TERM, at_conf_ver, header, heartbeat, raft, tombstone, vote_request,
 };
 use crate::harness::store::test_cluster::{CommandOutcome, change_command, put_command};
 
@@ -297,12 +297,57 @@ const DESTROYING: [Check<Removal>; 9] = [
     }),
 ];
 
+/// A removal during which the next peer is asked for its vote.
+#[derive(Clone, Copy)]
+struct Overtaken {
+    removal: Removal,
+    /// The rounds of jobs between the cause and the request.
+    rounds: usize,
+}
+
+impl Case for Overtaken {
+    /// True if the next peer has voted before the restart.
+    type Moment = bool;
+
+    fn regions(group: &[Self]) -> Vec<Region> {
+        slots(group).filter_map(|(slot, case)| case.removal.first_region(slot)).collect()
+    }
+
+    fn play(group: &[Self], store: &mut SharedStore, checks: &mut Checks<Self>) -> Outcome {
+        let removals = || slots(group).map(|(slot, case)| (slot, case.removal));
+        let ask = |store: &mut SharedStore, candidate| {
+            store.forget_effects();
+            for (slot, removal) in removals() {
+                let request = vote_request(&removal.later(slot), candidate, SUCCESSOR);
+                store.send(&in_term(request, TERM + 1));
+            }
+            store.settle()
+        };
+        removals().for_each(|(slot, removal)| removal.prepare(slot, store));
+        store.settle()?;
+        removals().for_each(|(slot, removal)| removal.send_cause(slot, store));
+        store.work_for(group[0].rounds)?;
+        ask(store, LEADER)?;
+        let has_voted = |(slot, _): (Slot, _)| store.peer(slot.id(PARENT)).vote == LEADER.id;
+        let voted: Vec<bool> = removals().map(has_voted).collect();
+        store.power_cut()?;
+        ask(store, OTHER)?;
+        slots(group).zip(voted).try_for_each(|(case, voted)| store.judge(checks, case, voted))
+    }
+}
+
+const OVERTAKING: [Check<Overtaken>; 1] =
+    [Check::new("3B.destroy", "No new peer loses anything to the removal.", |call| {
+        call.moment.then(|| !call.has_voted())
+    })];
+
 // graded: 3B after 3B.restart, chapter-3b.md#removal, since 0.1.18
 /// A store keeps the contract of `destroy` in every small case.
 ///
 /// A peer in each state applies its removal, is told of it, or is replaced. A synced commit, a
 /// synced write of the log and a job of the region worker must follow, in this order. Then the
-/// tombstone gets a message, also after a restart, and so does the next peer.
+/// tombstone gets a message, also after a restart, and so does the next peer. That peer may also be
+/// asked for its vote at each point of the removal.
 ///
 /// Hint: the failure names the sentence. Does your code skip a step for this kind of peer?
 fn every_small_removal_keeps_the_contract(run: &mut Run<'_, Cluster>) -> Outcome {
@@ -313,5 +358,8 @@ fn every_small_removal_keeps_the_contract(run: &mut Run<'_, Cluster>) -> Outcome
     idle.push(Removal { state: Uninitialized, cause: Cause::AppendForSuccessor });
     let states = [Installing { had_data: false }, Installing { had_data: true }, Changing];
     let busy = Removal::all(&states, &causes[..3]);
-    check_all(run, &DESTROYING, &[[idle, busy].concat(), Removal::all(&[Leader], &causes)])
+    check_all(run, &DESTROYING, &[[idle, busy].concat(), Removal::all(&[Leader], &causes)])?;
+    let removals = Removal::all(&[Follower, Uninitialized], &causes);
+    let group = |rounds| removals.iter().map(|&removal| Overtaken { removal, rounds }).collect();
+    check_all(run, &OVERTAKING, &[0, 1, 2, 8].map(group))
 }

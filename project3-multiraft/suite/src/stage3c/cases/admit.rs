@@ -1,7 +1,7 @@
 //! The start of an operator on every small case.
 //!
 //! The result depends on the operator's urgency beside that of the running one, on the region's
-//! leader, and on what is left of the budgets of each store that it changes.
+//! leader, and on the state and the remaining budgets of each store that it changes.
 //!
 //! The balancers are later holes. So the less urgent operators come from the given rules for a
 //! store that is short of space: it gives up its leaderships, and loses its pending learners.
@@ -134,6 +134,7 @@ impl Case for Admission {
             Some(_) => "r8 has no known leader".into(),
             None => format!("r8 is on {}", self.scene.regions[0].members()),
         });
+        lines.push(format!("s3 is {}", self.scene.hosts[2].describe()));
         lines.extend(self.spent.map(|change| format!("r9 got an operator: {}", change.describe())));
         lines.extend(self.running.map(|old| format!("r8 got an operator: {}", old.describe())));
         lines.push(format!("the new operator for r8: {}", self.new.describe()));
@@ -237,6 +238,10 @@ fn second_operator(choices: &mut Choices) -> Admission {
 
     let settings = Settings { store_limit, ..Settings::default() };
     let mut scene = Scene { settings, hosts: vec![Host::UP; 7], ..Scene::default() };
+    // The given rules for a short store let time pass, and a later hole would then repair the region.
+    let is_admin = |operator: &Operator| matches!(operator, Operator::Admin(_));
+    scene.hosts[2] = choices.pick(&[Host::UP, Host::LOST, Host::LEAVING]);
+    choices.require(scene.hosts[2] == Host::UP || running.iter().chain([&new]).all(is_admin));
     let eight = Scene::region(8, &[1, 2, 3]).with_learner(LEARNER, 77).pending_on(LEARNER);
     if has_leader {
         scene.regions.push(eight);

@@ -201,6 +201,12 @@ impl<'w, 'a> SharedStore<'w, 'a> {
 
     /// Gives the store the inputs that were added and this many rounds of work, and cuts the power.
     pub(crate) fn power_cut_after(&mut self, rounds: usize) -> Outcome {
+        self.work_for(rounds)?;
+        self.power_cut()
+    }
+
+    /// Gives the store the inputs that were added and this many rounds of work.
+    pub(crate) fn work_for(&mut self, rounds: usize) -> Outcome {
         self.round()?;
         let earlier = self.jobs.len();
         for _ in 0..rounds {
@@ -210,7 +216,7 @@ impl<'w, 'a> SharedStore<'w, 'a> {
         if !jobs.is_empty() {
             self.note("then:", &|| show_jobs(&jobs));
         }
-        self.power_cut()
+        Ok(())
     }
 
     /// Restarts the store with only its synced writes.

@@ -50,6 +50,8 @@ pub(super) enum Timing {
     During,
     /// It appears before the split, and the power fails before the log knows the new regions.
     PowerCut,
+    /// It appears before the split, and the power fails before the data without a peer is removed.
+    LatePowerCut,
     /// The old region's peer is told of its removal while the split is being committed.
     Removal,
     /// The store follows during the split, and is elected in all parts afterwards.
@@ -77,6 +79,8 @@ pub(super) enum Moment {
     Split {
         has_discarded: bool,
     },
+    /// A second candidate of the same term has asked the newer peer.
+    AskedAgain,
     NextTick,
     Elected,
     /// Other regions have asked for room in each part.
@@ -183,13 +187,18 @@ impl Split {
         let (candidate, me) = (region.peers[0], own(&region));
         let later = at_conf_ver(region.clone(), 5);
         if self.earlier == Earlier::Newer {
-            store.send(&vote_request(&later, candidate, voter(slot.id(99), ME.store_id)));
+            self.ask_newer_peer(slot, store, candidate);
         } else if self.earlier != Earlier::Nobody {
             store.send(&vote_request(&region, candidate, me));
         }
         if self.earlier == Earlier::Destroyed {
             store.send(&tombstone(&later, me));
         }
+    }
+
+    fn ask_newer_peer(self, slot: Slot, store: &mut SharedStore, candidate: Peer) {
+        let later = at_conf_ver(self.contested(slot), 5);
+        store.send(&vote_request(&later, candidate, voter(slot.id(99), ME.store_id)));
     }
 
     /// Gives a leader writes without an epoch, for a key that the split takes from its region.
@@ -255,6 +264,11 @@ fn split(group: &[Split], store: &mut SharedStore) -> Outcome {
     if timing == Timing::PowerCut {
         return store.power_cut();
     }
+    if timing == Timing::LatePowerCut {
+        store.stall(Some(Lane::Region));
+        store.settle()?;
+        store.power_cut()?;
+    }
     store.stall(None);
     store.settle()
 }
@@ -269,6 +283,14 @@ impl Case for Split {
 
     fn play(group: &[Self], store: &mut SharedStore, checks: &mut Checks<Self>) -> Outcome {
         split(group, store)?;
+        if group[0].timing == Timing::LatePowerCut {
+            store.forget_effects();
+            for (slot, case) in slots(group) {
+                case.ask_newer_peer(slot, store, case.contested(slot).peers[2]);
+            }
+            store.settle()?;
+            return store.judge_all(checks, group, Moment::AskedAgain);
+        }
         let lost = group.iter().filter(|case| case.loses_a_part()).count();
         store.judge_all(
             checks,

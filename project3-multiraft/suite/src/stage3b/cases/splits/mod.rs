@@ -125,7 +125,10 @@ fn every_small_split_has_the_right_parts(run: &mut Run<'_, Cluster>) -> Outcome 
     check_all(run, &APPLYING, &[followers, leaders, cut])
 }
 
-const STARTING: [Check<Split>; 14] = [
+const STARTING: [Check<Split>; 15] = [
+    Check::new("3B.restart", "no vote is forgotten", |call| {
+        (call.moment == Moment::AskedAgain).then(|| !call.has_voted())
+    }),
     Check::new(
         "3B.destroy",
         "Two kinds of peer must live a little longer, and are destroyed afterwards. ... until an \
@@ -281,6 +284,7 @@ fn every_small_split_starts_its_regions(run: &mut Run<'_, Cluster>) -> Outcome {
         leaders,
         with_earlier_peers(timed(Timing::BeforeRestart), &[Voted, Destroyed]),
         with_earlier_peers(timed(Timing::PowerCut), &[Nobody, Voted, Destroyed]),
+        with_earlier_peers(timed(Timing::LatePowerCut), &[Newer]),
         with_earlier_peers(timed(Timing::Election), &[Nobody]),
         vec![timed(Timing::Removal)],
         vec![Split { leads: true, ..timed(Timing::Removal) }],
