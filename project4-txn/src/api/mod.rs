@@ -144,15 +144,23 @@ impl<S: Storage> TxnApi<S> {
     ) -> Result<R> {
         // BEGIN SOLUTION 4B.execute
         let latched: Vec<Vec<u8>> = keys.into_iter().map(|k| key::lock_key(k.as_ref())).collect();
-        // Latch first, so that the reader's data is still current when we write.
+        // Latch first: an earlier reader would miss the lock of the command that we have waited
+        // for, and both would take the key. The guard has a name because `_` drops it at once.
         let _latches = self.latches.acquire(latched.iter().map(Vec::as_slice)).await;
         let reader = self.storage.reader(context).await?;
         let decided = decide(&MvccReader::new(&reader))?;
+        // An empty batch would cost a log entry for each retry and each status check.
         if !decided.modifies.is_empty() {
+            // Latches exist only on this store. If another leader has written since our read, the
+            // old term makes the storage refuse the batch, which could overwrite a lock of that
+            // leader.
             let context = Context { term: reader.term(), ..context.clone() };
             drop(reader);
             let woken = locks_of(&decided.modifies);
             self.storage.write(&context, decided.modifies).await?;
+            // Only after a successful write, because this also removes the memory locks. While the
+            // write may still take effect, a read would find neither lock, and miss a commit in its
+            // snapshot.
             self.wake(&woken);
         }
         Ok(decided.response)

@@ -16,11 +16,15 @@ impl Client {
     /// `Unknown` after such an attempt, and `Aborted` otherwise.
     pub(super) fn commit_at(&mut self, commit_ts: TimeStamp) {
         // BEGIN SOLUTION 4D.commit
+        // Successful prewrites do not show whether an unanswered attempt has committed. If we
+        // forgot it and ran out of tries, the user would hear "aborted" and repeat the transaction.
         let unsure = matches!(
             self.phase,
             Phase::Committing { unsure: true } | Phase::Prewriting { unsure: true, .. }
         );
         self.phase = Phase::Committing { unsure };
+        // Percolator 2.2: the primary goes alone. If a secondary were committed first and we
+        // crashed, others would roll back the primary, and half of the transaction would stay.
         let primary: Vec<Key> = self.txn.primary.iter().cloned().collect();
         self.start(Job::CommitPrimary(commit_ts), primary);
         // END SOLUTION
@@ -50,6 +54,8 @@ impl Client {
         // BEGIN SOLUTION 4D.commit
         match &response.error {
             None => {
+                // After an unanswered one-phase commit, all keys may already be committed at a
+                // timestamp that the store chose. With ours, the user would hear a wrong one.
                 let commit_ts = TimeStamp::new(response.commit_version);
                 let (start_ts, primary) = (self.txn.start_ts, self.txn.primary.clone());
                 let rest = self.txn.writes.keys().filter(|key| Some(*key) != primary.as_ref());
@@ -59,6 +65,8 @@ impl Client {
                 }
                 self.end(Outcome::Committed(commit_ts));
             }
+            // Our locks are still there. An abort would let any reader that pushes us end the
+            // transaction.
             Some(error) if error.commit_ts_expired.is_some() => {
                 self.start(Job::TimeToCommit, Vec::new());
             }

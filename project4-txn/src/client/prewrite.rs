@@ -41,10 +41,15 @@ impl Client {
         };
         Request::Prewrite(PrewriteRequest {
             mutations: keys.iter().map(mutation).collect(),
+            // Percolator 2.2: one primary for all regions. With one for each request, others could
+            // commit one part of the transaction and roll back another.
             primary_lock: self.txn.primary.clone().unwrap_or_default().into(),
             start_version: self.txn.start_ts.get(),
+            // Without its age, a long transaction would write locks that have already expired, and
+            // the first reader would roll it back.
             lock_ttl: self.config.lock_ttl + self.now.saturating_sub(self.txn.began),
             txn_size: self.txn.writes.len() as u64,
+            // On a part of the keys, this would commit that part even if another one fails.
             try_one_pc: self.in_one_phase(keys),
             ..Default::default()
         })
@@ -60,12 +65,17 @@ impl Client {
     pub(super) fn prewritten(&mut self, work: Work, response: &PrewriteResponse) {
         // BEGIN SOLUTION 4D.prewrite
         let (locks, fatal) = split_errors(&response.errors);
+        // This comes before the locks only to save time: the retry would fail in the same way.
         if let Some(error) = fatal {
             return self.abort(reason(error));
         }
+        // The store has locked none of these keys. If they left `left`, the primary could be
+        // committed without them.
         if !locks.is_empty() {
             return self.clear(work.met(locks));
         }
+        // Go by the response, not by our request. A store may decline and write ordinary locks,
+        // which others would roll back after we had reported success.
         if response.one_pc_commit_ts != 0 {
             return self.end(Outcome::Committed(response.one_pc_commit_ts.into()));
         }
@@ -73,6 +83,8 @@ impl Client {
         for key in &work.keys {
             left.remove(key);
         }
+        // Percolator 2.2: with an earlier timestamp, a later reader could pass a key before its
+        // lock arrives, and then see our commit on another key.
         if left.is_empty() {
             self.start(Job::TimeToCommit, Vec::new());
         }

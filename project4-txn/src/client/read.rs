@@ -48,6 +48,8 @@ impl Client {
     pub(super) fn have_read(&mut self, work: Work, response: &BatchGetResponse) {
         // BEGIN SOLUTION 4D.read
         let locks = locks_of(response);
+        // A locked key has no value in the response, and a lock on the whole request hides all
+        // keys. The loop below would report them as empty or absent.
         if !locks.is_empty() {
             return self.clear(work.met(locks));
         }
@@ -57,6 +59,7 @@ impl Client {
             left.remove(&key);
             found.insert(key, pair.map(|pair| pair.value.to_vec()));
         }
+        // Other regions may not have answered yet, and their keys would be missing from the result.
         if left.is_empty() {
             self.finish_reading();
         }

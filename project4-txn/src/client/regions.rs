@@ -52,8 +52,12 @@ impl Regions {
     /// `start_key` is included and the `end_key` is excluded; an empty `end_key` means no end.
     pub fn find(&self, key: &[u8]) -> Option<&Known> {
         // BEGIN SOLUTION 4D.group
+        // A plain key sorts before its own encoding. So the first key of a region would be looked
+        // up in the previous one, however often we asked the scheduler.
         let position = encode(key);
         let (_, known) = self.by_start.range(..=position.clone()).next_back()?;
+        // The cache has gaps, so the nearest region may end before the key. Its store would refuse
+        // the request, which costs a try and a pause.
         let end = &known.region.end_key[..];
         (end.is_empty() || &position[..] < end).then_some(known)
         // END SOLUTION
@@ -69,6 +73,8 @@ impl Regions {
         for key in keys {
             match self.find(key) {
                 Some(known) => {
+                    // By region, not by store: a store refuses keys outside the region that the
+                    // request names.
                     let part = parts.entry(known.region.id);
                     part.or_insert_with(|| (known.clone(), Vec::new())).1.push(key.clone());
                 }
@@ -109,11 +115,14 @@ impl Regions {
         let hint = error.not_leader.as_ref().and_then(|not_leader| not_leader.leader);
         let known = self.by_start.values_mut().find(|known| known.region.id == region);
         match (hint, known) {
+            // A hint that names the cached peer is no news. To follow it without a pause could use
+            // up all tries before the election ends.
             (Some(leader), Some(known)) if leader != known.leader => {
                 known.leader = leader;
                 Again::AtOnce
             }
             _ => {
+                // If the entry stayed, every retry would go to the same peer with the same epoch.
                 self.forget(region);
                 Again::AfterAPause
             }

@@ -27,8 +27,13 @@ impl Client {
         let mut work = work;
         let Some(lock) = work.locks.first() else {
             work.step = Step::Job;
+            // `again` counts a try. With `send`, a key that is locked anew each time would keep
+            // this call from ever ending.
             return self.again(work, 0);
         };
+        // Percolator 2.2: ask the primary even if this lock has expired, because its owner may have
+        // committed there. The time comes from the oracle, so that a fast clock cannot roll back
+        // live transactions.
         work.step = match self.fates.get(&lock.lock_version.into()) {
             Some(commit_ts) => Step::Resolve(*commit_ts),
             None => Step::Timestamp,
@@ -60,9 +65,12 @@ impl Client {
     /// if that is zero.
     pub(super) fn checked(&mut self, work: Work, response: &CheckTxnStatusResponse) {
         // BEGIN SOLUTION 4D.resolve
+        // In both cases `commit_version` is 0, as after a rollback. To resolve the lock with that
+        // would remove one write of a transaction that may commit.
         if response.error.is_some() || response.lock_ttl > 0 {
             return self.pause(work);
         }
+        // Only the first lock was checked. The others may have other owners, with other outcomes.
         if let Some(lock) = work.locks.first() {
             self.fates.insert(lock.lock_version.into(), response.commit_version.into());
         }

@@ -15,6 +15,8 @@ impl Client {
     /// arrive and would leave a lock. The record of the rollback stops it.
     pub(super) fn abort(&mut self, why: String) {
         // BEGIN SOLUTION 4D.rollback
+        // All keys, because a prewrite without an answer may have locked its keys, or may yet do
+        // so. Such locks would not harm the data, but others would have to wait and resolve them.
         let keys: Vec<Key> = self.txn.writes.keys().cloned().collect();
         self.start(Job::Rollback(self.txn.start_ts), keys);
         self.end(Outcome::Aborted(why));

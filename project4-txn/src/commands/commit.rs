@@ -21,6 +21,8 @@ pub fn commit(reader: &MvccReader, request: &CommitRequest) -> Result<Decided<Co
     // BEGIN SOLUTION 4B.commit
     let start_ts = TimeStamp::new(request.start_version);
     let commit_ts = TimeStamp::new(request.commit_version);
+    // Readers before the start have ignored our locks, so an earlier commit would change their
+    // snapshots. The start itself is the row of our rollback record.
     if commit_ts <= start_ts {
         let text = format!("cannot commit at {commit_ts}: it is not after the start at {start_ts}");
         return Err(errors::abort(text).into());
@@ -56,10 +58,15 @@ pub(super) fn commit_key(
 ) -> Result<TimeStamp> {
     // BEGIN SOLUTION 4B.commit
     match reader.load_lock(key)? {
+        // Percolator 2.2: only our own lock proves that nobody has rolled us back. To commit
+        // another lock would publish the write of an undecided transaction.
         Some(lock) if lock.start_ts == txn.start_ts => {
+            // Readers below `min_commit_ts` have passed this lock and read the old value. This
+            // commit would appear in their snapshots afterwards.
             if commit_ts < lock.min_commit_ts {
                 return Err(errors::commit_ts_expired(key, &lock, commit_ts).into());
             }
+            // A pessimistic lock has no value. Success would confirm a write that never arrived.
             let Some(kind) = WriteKind::of_lock(lock.kind) else {
                 return Err(errors::lock_not_found(key, txn.start_ts).into());
             };
@@ -68,7 +75,10 @@ pub(super) fn commit_key(
         }
         // This transaction may have committed before another one locked the key.
         _ => match reader.find_record(key, txn.start_ts)? {
+            // A retry. After an error, the application would run the transaction a second time. The
+            // recorded timestamp may differ from the request's, after a one-phase commit.
             Record::Committed { commit_ts, .. } => Ok(commit_ts),
+            // Success would confirm a write that no reader will ever see.
             Record::RolledBack | Record::None => {
                 Err(errors::lock_not_found(key, txn.start_ts).into())
             }
@@ -93,6 +103,8 @@ fn commit_lock(
 ) -> Result<()> {
     // BEGIN SOLUTION 4B.commit
     let mut write = Write::new(kind, lock.start_ts, lock.short_value);
+    // Only a rollback at exactly `commit_ts` loses its row to our record. Without the flag, its
+    // late prewrite would succeed. A needless flag would abort a transaction that starts there.
     let there = reader.seek_write(key, commit_ts)?.filter(|(ts, _)| *ts == commit_ts);
     write.has_overlapped_rollback = lock.rollback_ts.contains(&commit_ts)
         || there.is_some_and(|(_, write)| write.kind == WriteKind::Rollback);

@@ -56,16 +56,22 @@ pub type Fate = TxnOutcome;
 /// secondaries is committed as soon as the primary's lock is written.
 pub fn async_fate(primary: &LockInfo, answers: &[CheckSecondaryLocksResponse]) -> Fate {
     // BEGIN SOLUTION 4C.async_fate
-    // The transaction is being resolved, so locks may be missing on other keys.
+    // A committed key has no lock either. If we looked at the locks first, we would roll back the
+    // primary of a transaction that is already visible on that key.
     if let Some(answer) = answers.iter().find(|answer| answer.commit_ts > 0) {
         return TxnOutcome::Committed(answer.commit_ts.into());
     }
     let locks = || answers.iter().flat_map(|answer| &answer.locks);
+    // An ordinary lock has promised no timestamp, so a commit could land below a finished read. Its
+    // client has fallen back to two phases, and has not reported success yet.
     let held: BTreeSet<_> = locks().filter(|l| l.use_async_commit).map(|lock| &lock.key).collect();
+    // Compare with the primary's list, since the answers may cover only some regions. A commit
+    // without one of the keys would be half a transaction.
     if !primary.secondaries.iter().all(|key| held.contains(key)) {
         return TxnOutcome::RolledBack;
     }
-    // The same timestamp that the client chose. A read at or above it cannot have missed the locks.
+    // The same timestamp that the client chose. Below it, one of the locks would refuse its commit,
+    // and above it, the keys could differ from those that the client commits itself.
     let promised = locks().map(|lock| lock.min_commit_ts).max().unwrap_or_default();
     TxnOutcome::Committed(promised.max(primary.min_commit_ts).into())
     // END SOLUTION

@@ -16,6 +16,8 @@ use crate::{Result, TimeStamp};
 /// `locked`, if a lock [blocks](crate::mvcc::Lock::blocks) the read.
 pub fn get(reader: &MvccReader, key: &[u8], reading: &Reading) -> Result<GetResponse> {
     // BEGIN SOLUTION 4B.get
+    // Percolator 2.2: the lock comes first, even on a key without a value. Its owner may be
+    // committed at its primary, and the records alone would then show half of that transaction.
     if let Some(lock) = reader.load_lock(key)?
         && lock.blocks(reading)
     {

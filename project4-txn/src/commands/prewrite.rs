@@ -160,14 +160,20 @@ impl Prewriting<'_> {
         lock.for_update_ts = request.for_update_ts.into();
         lock.txn_size = request.txn_size;
         lock.min_commit_ts = request.min_commit_ts.into();
+        // A one-phase commit removes a lock only if it knows of one. A pessimistic lock that stayed
+        // would make the next writer wait.
         let had_lock = own.is_some();
         if let Some(own) = own {
-            // The new lock keeps the promises of the one that it replaces.
+            // The request does not know what has happened to the old lock. A shorter time to live
+            // would let others roll back a live transaction. A lower `min_commit_ts` would allow a
+            // commit in the snapshot of a reader that has already passed the lock.
             lock.ttl = lock.ttl.max(own.ttl);
             lock.min_commit_ts = lock.min_commit_ts.max(own.min_commit_ts);
             lock.rollback_ts = own.rollback_ts;
         }
         if kind == LockKind::Put {
+            // A lock stores the length of its value in one byte. An empty value must be stored,
+            // too: without a `short_value`, readers look in `default` and report a missing value.
             if mutation.value.len() <= SHORT_VALUE_MAX {
                 lock.short_value = Some(mutation.value.to_vec());
             } else {
@@ -228,24 +234,30 @@ fn check_optimistic(reader: &MvccReader, request: &PrewriteRequest, key: &[u8]) 
     // BEGIN SOLUTION 4B.prewrite
     let start_ts = TimeStamp::new(request.start_version);
     match reader.load_lock(key)? {
+        // Percolator 2.2: a lock at any timestamp. Even an expired one may be a secondary of a
+        // committed transaction, whose write would be lost if we replaced the lock.
         Some(lock) if lock.start_ts != start_ts => {
             return Err(errors::locked(key, &lock).into());
         }
+        // A retry. After `locked`, the client would wait for itself. A new lock could take back the
+        // time to live and the `min_commit_ts` on which others rely.
         Some(lock) => return Ok(Checked::Locked(lock)),
         None => {}
     }
+    // Our own record comes first, or a late retry would conflict with its own commit. For this and
+    // for our own lock, `unless_repeated` is a second guard on a server.
     match reader.find_record(key, start_ts)? {
         Record::Committed { commit_ts, .. } => return Ok(Checked::Committed(commit_ts)),
-        // A late message. If it locked the key again, this key could be committed even though the
-        // other keys were rolled back.
+        // A late message, which the check for conflicts would let through. If it locked the primary
+        // again, the client could commit although its other keys were rolled back.
         Record::RolledBack => {
             return Err(errors::rolled_back(key, &request.primary_lock, start_ts).into());
         }
         Record::None => {}
     }
     match reader.newest_commit(key)? {
-        // Compare the commit timestamp: a transaction that started earlier and committed later is
-        // not in our snapshot.
+        // Percolator 2.2: we have not seen this commit, so our write would lose its update. Compare
+        // the commit timestamp: its transaction may well have started before ours.
         Some((commit_ts, write)) if commit_ts > start_ts => {
             let newest = (commit_ts, &write);
             let primary = &request.primary_lock;

@@ -98,12 +98,17 @@ pub fn resolve_lock(
     let fates = fates(request);
     let mut modifies = Vec::new();
     for key in keys {
+        // The keys were found without latches, so the lock may be gone or have a new owner. Our
+        // decision would commit or destroy the work of that owner.
         let Some(lock) = reader.load_lock(key)? else { continue };
         let Some(&commit_ts) = fates.get(&lock.start_ts) else { continue };
         let mut txn = MvccTxn::new(lock.start_ts);
+        // As a commit, 0 would publish a rolled-back value, unless a `min_commit_ts` refuses it.
         if commit_ts.is_zero() {
             rollback_key(reader, &mut txn, key)?;
         } else if lock.kind == LockKind::Pessimistic {
+            // The transaction has committed without this key. `commit_key` would refuse the lock,
+            // and so fail every resolve that includes it.
             txn.unlock(key);
         } else {
             commit_key(reader, &mut txn, key, commit_ts)?;

@@ -42,18 +42,22 @@ pub fn batch_rollback(
 pub(super) fn rollback_key(reader: &MvccReader, txn: &mut MvccTxn, key: &[u8]) -> Result<()> {
     // BEGIN SOLUTION 4C.rollback
     let lock = reader.load_lock(key)?;
+    // Only our own lock: another transaction's may be a secondary that still has to be committed.
     if let Some(lock) = &lock
         && lock.start_ts == txn.start_ts
     {
         remove_lock(txn, key, lock);
+        // Without a record, a delayed copy of the prewrite would lock the key again.
         return put_rollback(reader, txn, key, lock.primary == key, None);
     }
     match reader.find_record(key, txn.start_ts)? {
+        // Readers may have seen the value. Success would tell the caller that it was never written.
         Record::Committed { commit_ts, .. } => {
             Err(errors::already_committed(key, txn.start_ts, commit_ts).into())
         }
         Record::RolledBack => Ok(()),
-        // The prewrite has not arrived yet, and must fail when it does.
+        // The prewrite may still arrive. Without a record, it would leave a lock for others to wait
+        // on. On the primary, it would even let the transaction commit.
         Record::None => put_rollback(reader, txn, key, true, lock),
     }
     // END SOLUTION
@@ -63,6 +67,7 @@ pub(super) fn rollback_key(reader: &MvccReader, txn: &mut MvccTxn, key: &[u8]) -
 pub(super) fn remove_lock(txn: &mut MvccTxn, key: &[u8], lock: &Lock) {
     // BEGIN SOLUTION 4C.rollback
     txn.unlock(key);
+    // Garbage collection finds values through their commit records, so this one would stay forever.
     if lock.has_long_value() {
         txn.delete_value(key);
     }
@@ -88,6 +93,8 @@ pub(super) fn put_rollback(
     // BEGIN SOLUTION 4C.rollback
     let start_ts = txn.start_ts;
     match reader.seek_write(key, start_ts)? {
+        // A store has chosen our `start_ts` for the commit of another transaction. A rollback
+        // record would replace that row, and the committed value would be lost.
         Some((commit_ts, mut write)) if commit_ts == start_ts && write.start_ts != start_ts => {
             write.has_overlapped_rollback = true;
             txn.put_write(key, commit_ts, &write);
@@ -95,7 +102,8 @@ pub(super) fn put_rollback(
         _ => txn.put_write(key, start_ts, &Write::rollback(start_ts, protected)),
     }
     // Only an async-commit lock can become a record at our `start_ts`. Other locks commit at a
-    // timestamp of the oracle, which issues each timestamp once.
+    // timestamp of the oracle, which issues each timestamp once. The note is a second guard, as in
+    // TiKV's locks: our `commit_lock` also finds the record above.
     if let Some(mut lock) = other.filter(|lock| lock.use_async_commit)
         && !lock.rollback_ts.contains(&start_ts)
     {

@@ -54,21 +54,28 @@ pub fn check_txn_status(
     // BEGIN SOLUTION 4C.check_txn_status
     let (key, start_ts) = (&request.primary_key[..], TimeStamp::new(request.lock_ts));
     let found = reader.load_lock(key)?;
+    // Another transaction's lock says nothing about this one. If it had expired, we would answer
+    // "rolled back" for a transaction that may have committed before that lock was taken.
     if let Some(lock) = &found
         && lock.start_ts == start_ts
     {
         return live_lock(reader, request, lock.clone());
     }
     let mut response = CheckTxnStatusResponse::default();
+    // The record comes before the cases below. They would report a committed transaction as alive
+    // or as rolled back, and after "rolled back", the caller removes its other locks.
     match reader.find_record(key, start_ts)? {
         Record::Committed { commit_ts, .. } => {
             response.commit_version = commit_ts.get();
             Ok(Decided::only(response))
         }
         Record::RolledBack => Ok(Decided::only(response)),
+        // Prewrites travel in parallel, so a rollback now could abort a healthy transaction.
         Record::None if !request.rollback_if_not_exist && is_young(request) => {
             Ok(Decided::only(not_there_yet(request)))
         }
+        // The caller only removes a lock without a value, so it needs no lasting decision. A record
+        // would keep a live transaction from locking this key again under another primary.
         Record::None if request.resolving_pessimistic_lock => {
             response.set_action(Action::LockNotExistDoNothing);
             Ok(Decided::only(response))
@@ -113,15 +120,22 @@ fn live_lock(
     // BEGIN SOLUTION 4C.check_txn_status
     let mut lock = lock;
     let key = &request.primary_key[..];
+    // This lock is a secondary, and its transaction may be committed at the real primary. So check
+    // this before the expiry, which would roll back one key of that transaction.
     if request.verify_is_primary && lock.primary != key {
         return Err(errors::primary_mismatch(key, &lock).into());
     }
+    // The user may already have heard "committed". An expiry would undo that, and a push would make
+    // the store refuse the timestamp that the client has calculated.
     if lock.use_async_commit && !request.force_sync_commit {
         return Ok(Decided::only(alive(key, &lock, Action::NoAction)));
     }
     let mut txn = MvccTxn::new(lock.start_ts);
+    // `caller_start_ts` is the same in all retries. By that time, a reader that began before the
+    // expiry would never see the lock of a dead client expire.
     if !lock.is_expired(request.current_ts.into()) {
         let pushed = push(&mut lock, request.caller_start_ts.into());
+        // The reader passes the lock on this promise, so the commit must find it in the storage.
         if pushed {
             txn.put_lock(key, &lock);
         }
@@ -129,7 +143,11 @@ fn live_lock(
         return Ok(Decided::new(txn.into_modifies(), alive(key, &lock, action)));
     }
     let mut response = CheckTxnStatusResponse::default();
+    // Percolator 2.2: the owner may only be slow. If its lock stayed, it could commit the primary
+    // while the caller rolls back a secondary.
     remove_lock(&mut txn, key, &lock);
+    // If both locks are pessimistic, no write is decided, and a record would only keep the owner
+    // from locking this key again. In all other cases, a late prewrite could revive the primary.
     if lock.kind == LockKind::Pessimistic && request.resolving_pessimistic_lock {
         response.set_action(Action::TtlExpirePessimisticRollback);
     } else {

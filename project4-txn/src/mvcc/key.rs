@@ -54,6 +54,8 @@ pub fn encode(key: &[u8]) -> Vec<u8> {
     let padding = GROUP - rest.len();
     encoded.extend_from_slice(rest);
     encoded.resize(encoded.len() + padding, 0);
+    // Padding looks like real zeros. Without its length in the marker, `abc` and `abc\0` would
+    // overwrite each other. More padding gives a lower marker, so the shorter key sorts first.
     encoded.push(FULL - u8::try_from(padding).expect("at most eight"));
     encoded
     // END SOLUTION
@@ -99,7 +101,8 @@ pub fn lock_key(key: &[u8]) -> Vec<u8> {
 pub fn version_key(key: &[u8], ts: TimeStamp) -> Vec<u8> {
     // BEGIN SOLUTION 4A.key
     let mut engine_key = lock_key(key);
-    // Inverted, so that the newest version sorts first.
+    // Inverted, so that a seek lands on the newest version at or below `ts`, and not on a later
+    // one. Big-endian, because the engine compares bytes from the left.
     engine_key.extend_from_slice(&(!ts.get()).to_be_bytes());
     engine_key
     // END SOLUTION

@@ -109,7 +109,12 @@ impl Lock {
     /// is in [`Reading::bypass`] never blocks.
     pub fn blocks(&self, reading: &Reading) -> bool {
         // BEGIN SOLUTION 4B.blocks
+        // Percolator 2.2: such a lock may already be committed at its primary. A reader that passed
+        // it would see only a part of that transaction, even if the part is a deletion.
         let writes = matches!(self.kind, LockKind::Put | LockKind::Delete);
+        // The owner of any other lock cannot change this snapshot, so the reader would wait for
+        // nothing. Without `bypass`, a reader that has checked the primary would be sent there
+        // again. A commit at exactly `min_commit_ts` is allowed, so a read there must wait.
         writes
             && self.start_ts <= reading.ts
             && self.min_commit_ts <= reading.ts

@@ -75,6 +75,8 @@ impl<'r> MvccReader<'r> {
     /// It is never the record of another key.
     pub fn seek_write(&self, key: &[u8], ts: TimeStamp) -> Result<Option<(TimeStamp, Write)>> {
         // BEGIN SOLUTION 4A.seek_write
+        // The range ends with this key. If all its records are newer than `ts`, an open range would
+        // return a record of the next key.
         let versions = key::versions(key, ts);
         let mut cursor = self.reader.iter_cf(CF_WRITE, versions, Direction::Forward)?;
         if !cursor.advance()? {
@@ -94,7 +96,11 @@ impl<'r> MvccReader<'r> {
         while let Some(ts) = below {
             let Some((commit_ts, write)) = self.seek_write(key, ts)? else { return Ok(None) };
             match write.kind {
+                // A deletion ends the search, too, or the value below it would come back.
                 WriteKind::Put | WriteKind::Delete => return Ok(Some((commit_ts, write))),
+                // To stop here would hide the key's value. Go on just below the record, and not at
+                // its `start_ts`: others may have committed before a pessimistic transaction took
+                // the lock. `prev` ends the search at 0.
                 WriteKind::Lock | WriteKind::Rollback => below = commit_ts.prev(),
             }
         }
@@ -107,6 +113,7 @@ impl<'r> MvccReader<'r> {
     pub fn get_value(&self, key: &[u8], ts: TimeStamp) -> Result<Option<Vec<u8>>> {
         // BEGIN SOLUTION 4A.get_value
         match self.seek_change(key, ts)? {
+            // A deletion has no value, so `load_value` would report its record as corrupt.
             Some((_, write)) if write.kind == WriteKind::Put => {
                 self.load_value(key, write).map(Some)
             }
@@ -125,7 +132,10 @@ impl<'r> MvccReader<'r> {
         if let Some(value) = write.short_value {
             return Ok(value);
         }
+        // Percolator 2.2: the record points to the value by its `start_ts`. A newer row may belong
+        // to a transaction that has not committed.
         let value = self.reader.get_cf(CF_DEFAULT, &key::version_key(key, write.start_ts))?;
+        // "Not found" would pass off a damaged store as a deleted key.
         value.ok_or_else(|| Error::corrupt(format!("{write:?} points to a value that is missing")))
         // END SOLUTION
     }
@@ -139,9 +149,13 @@ impl<'r> MvccReader<'r> {
     /// of this transaction but a `Rollback` is a commit, even one of the kind `Lock`.
     pub fn find_record(&self, key: &[u8], start_ts: TimeStamp) -> Result<Record> {
         // BEGIN SOLUTION 4A.find_record
+        // The commit may be at any later timestamp, and below records of other transactions. If the
+        // search missed it, a status check would roll back a committed transaction.
         let mut below = Some(TimeStamp::MAX);
         while let Some(ts) = below {
             let Some((commit_ts, write)) = self.seek_write(key, ts)? else { break };
+            // This only saves time: without it, a first prewrite would read the key's whole
+            // history.
             if commit_ts < start_ts {
                 break;
             }
@@ -151,6 +165,8 @@ impl<'r> MvccReader<'r> {
                     _ => Record::Committed { commit_ts, write },
                 });
             }
+            // This rollback has no row of its own. If we missed it, a late prewrite would succeed.
+            // If the flag counted on other rows, too, a live transaction would look rolled back.
             if commit_ts == start_ts && write.has_overlapped_rollback {
                 return Ok(Record::RolledBack);
             }
@@ -167,6 +183,9 @@ impl<'r> MvccReader<'r> {
         let mut below = Some(TimeStamp::MAX);
         while let Some(ts) = below {
             match self.seek_write(key, ts)? {
+                // A rollback has changed nothing, so a conflict with it would abort a writer
+                // needlessly. A `Lock` record is not skipped, because its conflict prevents write
+                // skew.
                 Some((commit_ts, write)) if write.kind == WriteKind::Rollback => {
                     below = commit_ts.prev();
                 }

@@ -70,18 +70,24 @@ impl<'r> Scanner<'r> {
         while let Some(key) = self.nearest() {
             let lock = self.take_lock(&key)?;
             let has_writes = self.write_key.as_ref() == Some(&key);
+            // The lock counts even if the key has no record or is deleted. Otherwise the scan would
+            // miss a new key of a transaction whose other keys it sees.
             if let Some(lock) = lock.filter(|lock| lock.blocks(&self.reading)) {
+                // If the cursor stayed, the next step would return this key again, with an old
+                // value.
                 if has_writes {
                     self.pass_writes(&key)?;
                 }
                 return Ok(Some((key, Found::Locked(lock))));
             }
+            // This only saves the seeks below, which would find nothing.
             if !has_writes {
                 continue;
             }
             let change = self.visible_change(&key)?;
             self.pass_writes(&key)?;
             match change {
+                // A deletion has no value, so `load_value` would report its record as corrupt.
                 Some((_, write)) if write.kind == WriteKind::Put => {
                     return Ok(Some((key, Found::Value(write))));
                 }
@@ -106,6 +112,8 @@ impl<'r> Scanner<'r> {
     fn nearest(&self) -> Option<Vec<u8>> {
         // BEGIN SOLUTION 4C.scan
         match (&self.write_key, &self.lock_key) {
+            // The cursor that is behind goes first. Otherwise keys would come out of order, and the
+            // two cursors would not meet on a key that has both a lock and records.
             (Some(write), Some(lock)) => Some(match self.direction {
                 Direction::Forward => write.min(lock).clone(),
                 Direction::Reverse => write.max(lock).clone(),
@@ -147,6 +155,8 @@ impl<'r> Scanner<'r> {
     /// Afterwards, `nearest` sees the cursor's next key in the direction of the scan.
     fn pass_writes(&mut self, key: &[u8]) -> Result<()> {
         // BEGIN SOLUTION 4C.scan
+        // One seek, because a busy key may have millions of versions to step over. The key of the
+        // lock has no timestamp, so it sorts before all versions.
         let there = match self.direction {
             Direction::Forward => self.writes.seek(&key::after_versions(key))?,
             Direction::Reverse => self.writes.seek(&key::lock_key(key))?,
