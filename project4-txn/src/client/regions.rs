@@ -52,8 +52,8 @@ impl Regions {
     /// `start_key` is included and the `end_key` is excluded; an empty `end_key` means no end.
     pub fn find(&self, key: &[u8]) -> Option<&Known> {
         // BEGIN SOLUTION 4D.group
-        // A plain key sorts before its own encoding. So the first key of a region would be looked
-        // up in the previous one, however often we asked the scheduler.
+        // The plain key `m` sorts before its own encoding. So a region's first key would be looked
+        // up in the previous region, however often we asked the scheduler.
         let position = encode(key);
         let (_, known) = self.by_start.range(..=position.clone()).next_back()?;
         // The cache has gaps, so the nearest region may end before the key. Its store would refuse

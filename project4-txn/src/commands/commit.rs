@@ -22,7 +22,7 @@ pub fn commit(reader: &MvccReader, request: &CommitRequest) -> Result<Decided<Co
     let start_ts = TimeStamp::new(request.start_version);
     let commit_ts = TimeStamp::new(request.commit_version);
     // Readers before the start have ignored our locks, so an earlier commit would change their
-    // snapshots. The start itself is the row of our rollback record.
+    // snapshots. The row at the start itself is reserved for a rollback.
     if commit_ts <= start_ts {
         let text = format!("cannot commit at {commit_ts}: it is not after the start at {start_ts}");
         return Err(errors::abort(text).into());
