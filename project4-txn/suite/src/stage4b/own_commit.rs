@@ -78,7 +78,7 @@ fn an_async_prewrite_promises_a_commit_after_every_read(run: &mut World) -> Outc
 /// An `Insert`, a `CheckNotExists` and an assertion succeed only if there is, or is not, a value. A
 /// pessimistic lock can return the value. Each of them reads at the transaction's timestamp. An
 /// older transaction must not commit at or below that timestamp afterwards, or the client's
-/// snapshot would change.
+/// snapshot would change. For a prewrite that leaves a lock, this is a second guard.
 fn a_write_that_reveals_a_value_counts_as_a_read(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let asserted = Mutation { assertion: Assertion::NotExist.into(), ..put(b"k", b"v") };

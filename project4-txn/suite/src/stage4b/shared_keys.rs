@@ -144,8 +144,8 @@ fn a_repeated_prewrite_keeps_later_changes_of_its_lock(run: &mut World) -> Outco
 // graded: 4B after 4B.commit, since 0.1.4, chapter-4b.md#late-commits
 /// A commit returns the timestamp of the transaction's commit record.
 ///
-/// A retry and its first request may name different timestamps. The client commits its other keys
-/// at the timestamp in the answer.
+/// A retry and its first request may name different timestamps. The client tells its user the
+/// timestamp in the answer.
 fn a_commit_returns_the_timestamp_of_its_record(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     store.load([locked(b"k", b"k", 10, b"v")])?;

@@ -50,7 +50,7 @@ fn is_unknown(client: &mut ClientUnderTest, outcome: Option<&Outcome>, then: &st
 // graded: 4D after 4D.prewrite, since 0.1.4, chapter-4d.md#one-phase
 /// The client stays unsure about an unanswered one-phase commit if its retry meets a lock.
 ///
-/// Another transaction may have locked the key after the commit.
+/// The first attempt may still be on its way, and commit when that lock is gone.
 ///
 /// Hint: keep `unsure` of `Phase::Prewriting`.
 fn a_lock_does_not_settle_an_unanswered_commit(run: &mut World) -> Verdict {
