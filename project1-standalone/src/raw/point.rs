@@ -25,6 +25,8 @@ impl<S: Storage> RawApi<S> {
         let reader = self.storage.reader(&context(request.context.as_ref())).await?;
         let found = self.read_live(&reader, cf, &request.key)?;
         Ok(RawGetResponse {
+            // In protobuf, an empty value looks like an absent one. Only this flag tells them
+            // apart.
             not_found: found.is_none(),
             value: found.map(|(value, _)| value.into()).unwrap_or_default(),
             ..Default::default()
@@ -48,6 +50,8 @@ impl<S: Storage> RawApi<S> {
         let cf = parse_cf(&request.cf)?;
         check_key(&request.key)?;
         let value = self.stored_value(&request.value, request.ttl)?;
+        // The name keeps the latch until the write is done; `let _` would release it at once. The
+        // put could then fall between a swap's read and its write, and be overwritten.
         let _latch = self.latch_for_cas(request.for_cas, cf, [&request.key[..]]).await;
         let put = Modify::Put { cf, key: keys::raw_key(&request.key), value };
         self.storage.write(&context(request.context.as_ref()), vec![put]).await?;
@@ -65,6 +69,8 @@ impl<S: Storage> RawApi<S> {
         // BEGIN SOLUTION 1.raw_delete
         let cf = parse_cf(&request.cf)?;
         check_key(&request.key)?;
+        // Held until the write is done. Otherwise a swap that has read the old value could write
+        // after this delete, and bring the key back.
         let _latch = self.latch_for_cas(request.for_cas, cf, [&request.key[..]]).await;
         let delete = Modify::Delete { cf, key: keys::raw_key(&request.key) };
         self.storage.write(&context(request.context.as_ref()), vec![delete]).await?;

@@ -80,9 +80,13 @@ impl<S: Storage> RawApi<S> {
     /// range.
     fn scan(&self, reader: &S::Reader, scan: Scan) -> Result<Vec<KvPair>> {
         // BEGIN SOLUTION 1.raw_scan
+        // One time for the whole scan. Otherwise, of two values that expire in the same second, it
+        // could return one and skip the other.
         let now = self.clock.now();
         let mut cursor = reader.iter_cf(scan.cf, scan.range, scan.direction)?;
         let (mut pairs, mut bytes) = (Vec::new(), 0);
+        // The limit is checked before a pair is taken, or a limit of 0 would return one. It counts
+        // only returned pairs, because a client takes a short answer for the end of the range.
         while pairs.len() < scan.limit as usize && cursor.advance()? {
             let (value, expires_at) = value::decode(cursor.value())?;
             if !value::is_live(expires_at, now) {
@@ -94,6 +98,8 @@ impl<S: Storage> RawApi<S> {
                 ..Default::default()
             };
             bytes += pair_len(&pair);
+            // After each pair, because `limit` does not bound the bytes. A check at the end would
+            // come after large values have filled the memory.
             check_answer(bytes)?;
             pairs.push(pair);
         }

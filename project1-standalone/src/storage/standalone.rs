@@ -41,6 +41,8 @@ impl Storage for StandaloneStorage {
     async fn write(&self, context: &Context, batch: Vec<Modify>) -> Result<()> {
         // BEGIN SOLUTION 1.write
         let _ = context; // it names a region, and there are none yet
+        // One commit for the whole batch. With one for each change, a crash or a reader between two
+        // of them would find only a part of the batch.
         let mut writes = WriteBatch::new();
         for modify in batch {
             match modify {
@@ -49,7 +51,8 @@ impl Storage for StandaloneStorage {
                 Modify::DeleteRange { cf, range } => writes.delete_range(cf, range),
             }
         }
-        // Immediate, because the caller acknowledges the write to a client.
+        // Immediate, because the caller acknowledges the write to a client. Without the fsync, a
+        // power failure would lose it.
         self.engine.write(&writes, Durability::Immediate)
         // END SOLUTION
     }
@@ -62,6 +65,8 @@ impl Storage for StandaloneStorage {
     async fn reader(&self, context: &Context) -> Result<EngineReader> {
         // BEGIN SOLUTION 1.read
         let _ = context; // it names a region, and there are none yet
+        // One snapshot for all reads. If each read took its own, a batch that commits between two
+        // of them would be seen in part.
         Ok(EngineReader::new(self.engine.snapshot()?))
         // END SOLUTION
     }

@@ -25,7 +25,11 @@ impl<S: Storage> Raft<S> {
         // BEGIN SOLUTION 2X.check_quorum
         let mut active: BTreeSet<u64> = BTreeSet::new();
         for (&id, progress) in &mut self.progress {
+            // Thesis 6.2: each check starts afresh. If old answers still counted, a leader that is
+            // cut off would never step down.
             let heard = std::mem::replace(&mut progress.recent_active, false);
+            // A leader never answers itself. If it did not count, one dead node of three would make
+            // it step down.
             if heard || id == self.id {
                 active.insert(id);
             }
@@ -44,11 +48,19 @@ impl<S: Storage> Raft<S> {
     /// (`may_have_promised`).
     pub(crate) fn refuses_to_hear(&self, m: &Message) -> bool {
         // BEGIN SOLUTION 2X.check_quorum
+        // A request that cannot raise our term deposes no leader, and a candidate that is behind
+        // learns our term from the answer. A transfer comes while the voters still hear their
+        // leader, so they would always ignore it.
         if m.term <= self.term || m.context == CAMPAIGN_TRANSFER {
             return false;
         }
+        // Thesis 4.2.3: the minimum timeout, not our random one, because another node may campaign
+        // that early after the leader's death. The timer also restarts without a leader, and then
+        // ignoring candidates would only delay the election.
         let has_leader =
             self.leader_id != NOBODY && self.election_elapsed < self.config.election_tick;
+        // After a restart we know no leader, but its lease may still depend on us. Our vote could
+        // elect another one while it serves reads.
         has_leader || self.reads.may_have_promised(&self.config)
         // END SOLUTION
     }

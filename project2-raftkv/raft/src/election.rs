@@ -63,7 +63,12 @@ impl<S: Storage> Raft<S> {
     pub(crate) fn tick_election(&mut self) -> Result<()> {
         // BEGIN SOLUTION 2AA.tick
         self.election_elapsed += 1;
+        // `hup` checks `promotable`, too. Here it lets a learner's timer run on. With CheckQuorum,
+        // each restart would make the learner ignore candidates as if its dead leader had spoken,
+        // and they need its vote if it was promoted without knowing.
         if self.promotable && self.election_elapsed >= self.randomized_election_timeout {
+            // Also if `hup` declines. Otherwise, all nodes that wait for a change of members would
+            // campaign as soon as they have applied it, and split the vote.
             self.election_elapsed = 0;
             return self.hup(self.usual_campaign());
         }
@@ -85,6 +90,8 @@ impl<S: Storage> Raft<S> {
             self.election_elapsed = 0;
             if self.config.check_quorum && !self.hears_a_quorum() {
                 self.become_follower(self.term, NOBODY);
+                // With a `heartbeat_tick` of 1, this follower would send one more heartbeat. The
+                // others would take it for their leader, and put off the election.
                 return;
             }
         }
@@ -164,9 +171,11 @@ impl<S: Storage> Raft<S> {
     fn become_candidate(&mut self) {
         // BEGIN SOLUTION 2AA.campaign
         debug_assert!(self.role != Role::Leader, "a leader does not campaign");
-        // 5.2: a new term for each campaign, also after a split vote.
+        // 5.2: a new term for each campaign. After a split vote, the votes of the old term are
+        // taken, and asking again would change no answer.
         self.reset(self.term + 1);
         self.role = Role::Candidate;
+        // Otherwise we could count our own vote and also grant it to a rival, and both could win.
         self.vote = self.id;
         // END SOLUTION
     }
@@ -180,6 +189,7 @@ impl<S: Storage> Raft<S> {
     pub(crate) fn ask_for_votes(&mut self, context: Bytes) {
         // BEGIN SOLUTION 2AA.campaign
         self.become_candidate();
+        // A single voter gets no answer, so it must win here or never.
         if self.record_vote(self.id, true) == VoteResult::Won {
             self.become_leader();
             return;
@@ -210,8 +220,12 @@ impl<S: Storage> Raft<S> {
     /// only a voter's first answer counts. Do not store answers from nodes that are not members.
     pub(crate) fn record_vote(&mut self, from: u64, granted: bool) -> VoteResult {
         // BEGIN SOLUTION 2AA.campaign
-        // A node that is not a member has no vote and must not fill our memory.
+        // A second guard: `step` refuses answers of nodes that are not members, and the quorum
+        // counts only voters.
         if self.progress.contains_key(&from) {
+            // One answer per voter, or a repeated yes would count twice. The first one stays,
+            // because a no to a late request of an earlier campaign also carries this term, and
+            // would take back a yes.
             self.votes.entry(from).or_insert(granted);
         }
         self.quorum.won(&self.votes)
@@ -241,14 +255,18 @@ impl<S: Storage> Raft<S> {
     /// in it. A granted vote restarts the election timer. A refusal leaves the timer running.
     pub(crate) fn handle_request_vote(&mut self, m: &Message) {
         // BEGIN SOLUTION 2AA.request_vote
-        // Figure 2, RequestVote 2. The same candidate may ask twice, since the answer may be lost.
-        // A node that knows this term's leader knows that the election is over.
+        // Figure 2, RequestVote 2: votes for two candidates could elect both. The same candidate
+        // may ask twice, since the answer may be lost. Once this term has a leader, a new vote
+        // could elect no other, and would only cost a sync.
         let free = self.vote == m.from || (self.vote == NOBODY && self.leader_id == NOBODY);
         // 5.4.1: a majority refuses every candidate that lacks a committed entry, so a leader has
         // them all.
         let granted = free && self.is_up_to_date(m.index, m.log_term);
         if granted {
             self.vote = m.from;
+            // Figure 2: the candidate gets time to win before we campaign against it. Within a
+            // term, a refused one must not put off our campaign, which may be the one that can
+            // succeed.
             self.election_elapsed = 0;
         }
         let answer = message(MessageType::MsgRequestVoteResponse, m.from);
@@ -265,12 +283,15 @@ impl<S: Storage> Raft<S> {
     /// follower without a leader, in the same term.
     pub(crate) fn handle_vote_response(&mut self, m: &Message) {
         // BEGIN SOLUTION 2AA.vote_response
+        // Answers keep arriving after the election. A follower would lose it again and forget its
+        // leader. A pre-candidate would add votes to pre-votes, and lead without a majority.
         if self.role != Role::Candidate {
             return;
         }
         match self.record_vote(m.from, !m.reject) {
             VoteResult::Won => self.become_leader(),
-            // 5.2: this term can no longer be won. Wait for its winner or the next timeout.
+            // This term can no longer be won. Wait for its winner or the next timeout, because a
+            // new campaign at once would depose a leader that was just elected.
             VoteResult::Lost => self.become_follower(self.term, NOBODY),
             VoteResult::Pending => {}
         }

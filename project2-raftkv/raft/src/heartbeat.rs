@@ -35,7 +35,8 @@ impl<S: Storage> Raft<S> {
     fn send_heartbeats(&mut self, context: Bytes) {
         // BEGIN SOLUTION 2AA.heartbeat
         for &to in self.peers.clone().iter() {
-            // After its match index, a member may have entries of another leader.
+            // After its match index, a member may have entries of another leader. A heartbeat
+            // compares no logs, so with our full commit index, the member would apply those.
             let matched = self.progress.get(&to).map_or(0, |progress| progress.match_index);
             self.send(Message {
                 commit: self.log.committed.min(matched),
@@ -55,9 +56,11 @@ impl<S: Storage> Raft<S> {
     pub(crate) fn follow(&mut self, leader: u64) -> bool {
         // BEGIN SOLUTION 2AA.follow
         match self.role {
-            // Election Safety: a term has one leader, and it is this node. The message is wrong.
+            // Election Safety: a term has one leader, and it is this node. The message is wrong,
+            // and stepping down for it would cost an election.
             Role::Leader => return false,
-            // 5.2: another node has won this term.
+            // 5.2: another node has won this term. A candidate that still waited for a lost answer
+            // would time out and depose it.
             Role::Candidate | Role::PreCandidate => self.become_follower(self.term, leader),
             Role::Follower => {
                 self.leader_id = leader;

@@ -96,14 +96,18 @@ impl<S: Storage> Raft<S> {
     /// confirmed round, and is never shortened.
     pub(crate) fn renew_lease(&mut self, confirmed: u64) {
         // BEGIN SOLUTION 2X.lease
-        // A follower counts whole ticks, and its next tick may come at once: subtract one.
+        // A follower counts whole ticks, and its next tick may come at once: subtract one. Its
+        // clock may also run a quarter faster: take 4/5. A longer lease could outlast its promise.
         let length = (self.config.election_tick - 1) * 4 / 5;
         let lease = &mut self.reads.lease;
+        // Only a round that a quorum has answered has promises behind it. With the others, a leader
+        // that is cut off would extend its own lease.
         while let Some(&(round, sent_at)) = lease.sent.front()
             && round <= confirmed
         {
             lease.sent.pop_front();
-            // The lease starts when the round was sent, not when it was answered.
+            // Thesis 6.4.1: the lease starts when the round was sent. A promise runs while its
+            // answer is delayed, so a lease from the answer could last into the next leader's term.
             lease.until = lease.until.max(sent_at + length);
         }
         // END SOLUTION
@@ -116,9 +120,13 @@ impl<S: Storage> Raft<S> {
     pub(crate) fn lease_holds(&self) -> Result<bool> {
         // BEGIN SOLUTION 2X.lease
         let lease = &self.reads.lease;
+        // `now`, not `ticks`: a paused process misses ticks, and would serve stale reads when it
+        // wakes up. `suspended` is a second guard, because `suspend_lease` also clears `until`.
         if lease.suspended || lease.now >= lease.until {
             return Ok(false);
         }
+        // A precaution: `serve_read` has checked that such an entry is committed. Once it is
+        // applied, so is each change of members that earlier leaders have left.
         self.log.matches(self.log.applied, self.term)
         // END SOLUTION
     }

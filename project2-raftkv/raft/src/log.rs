@@ -122,18 +122,24 @@ impl<S: Storage> RaftLog<S> {
     pub fn term(&self, index: u64) -> Result<Option<u64>> {
         // BEGIN SOLUTION 2AB.maybe_append
         if index > self.last_index() {
-            // The storage may still hold entries that a new leader has replaced.
+            // The storage may still hold entries that a new leader has replaced. If one passed for
+            // the base of an append, we would acknowledge entries that this log lacks.
             return Ok(None);
         }
+        // Before the storage, which may have a replaced entry at the same index.
         if let Some(term) = self.unstable.term(index) {
             return Ok(Some(term));
         }
+        // The storage still holds the log that the snapshot replaces. It would report the term of a
+        // replaced entry, or an error for an index beyond its end.
         if self.unstable.snapshot.is_some() {
             return Ok(None);
         }
         match self.store.term(index) {
             Ok(term) => Ok(Some(term)),
             Err(StorageError::Compacted) => Ok(None),
+            // Damage must not pass for a missing entry, or a follower would cut its log there and
+            // lose entries that it has acknowledged.
             Err(damage) => Err(damage.into()),
         }
         // END SOLUTION
@@ -189,7 +195,8 @@ impl<S: Storage> RaftLog<S> {
         entries: Vec<Entry>,
     ) -> Result<Option<u64>> {
         // BEGIN SOLUTION 2AB.maybe_append
-        // Figure 2, AppendEntries 2: refuse if the previous entry is missing.
+        // Figure 2, AppendEntries 2: without the base, the new entries would follow a gap or
+        // another leader's entries, which we would then apply.
         if !self.matches(prev_index, prev_term)? {
             return Ok(None);
         }
@@ -207,6 +214,7 @@ impl<S: Storage> RaftLog<S> {
         if known < entries.len() {
             let mut new = entries;
             let conflict = new[known].index;
+            // A second guard: the base is not before the commit index, so a conflict is after it.
             if conflict <= self.committed {
                 return Err(Error::Conflict { index: conflict, committed: self.committed });
             }
@@ -214,13 +222,15 @@ impl<S: Storage> RaftLog<S> {
                 0 => (prev_index, prev_term),
                 n => (new[n - 1].index, new[n - 1].term),
             };
-            // From here on, the disk holds entries that are no longer in this log.
+            // From here on, the disk holds entries that are no longer in this log. If they still
+            // counted, a Ready would hand out an old entry from the storage to be applied, or its
+            // replacement before that is durable.
             self.persisted = self.persisted.min(before);
             new.drain(..known);
             self.unstable.replace_after(before, before_term, new);
         }
-        // AppendEntries 5: commit only up to `last_new`, because later entries may be another
-        // leader's.
+        // AppendEntries 5: commit only up to `last_new`. Later entries may be another leader's, and
+        // we would apply them.
         self.commit_to(commit.min(last_new));
         Ok(Some(last_new))
         // END SOLUTION
@@ -240,6 +250,8 @@ impl<S: Storage> RaftLog<S> {
     ) -> Result<(u64, u64)> {
         // BEGIN SOLUTION 2AB.find_conflict_by_term
         let mut at = index.min(self.last_index());
+        // Terms never fall, so up to `index` the other log has no term above `term`. Our entries of
+        // higher terms cannot be in it, and offering each would cost a round trip.
         while at > floor {
             match self.term(at)? {
                 Some(ours) if ours <= term => return Ok((at, ours)),
@@ -248,6 +260,7 @@ impl<S: Storage> RaftLog<S> {
                 None => return Ok((at, 0)),
             }
         }
+        // With the term, the leader can skip its own conflicting entries in one step.
         Ok((at, self.term(at)?.unwrap_or(0)))
         // END SOLUTION
     }
@@ -291,10 +304,15 @@ impl<S: Storage> RaftLog<S> {
     /// entry. Another one may have brought it back, to be written again.
     pub(crate) fn maybe_persist(&mut self, index: u64, term: u64) -> Result<bool> {
         // BEGIN SOLUTION 2AB.maybe_persist
+        // A report must not lower `persisted`, or durable entries would wait to be applied. An
+        // unstable index was replaced since the write began. If it counted, a Ready would hand out
+        // the storage's entry at that index to be applied, which may be another one.
         if index <= self.persisted || index >= self.unstable.offset {
-            // Already known, or the entry was replaced and the new one is not yet written.
             return Ok(false);
         }
+        // A second guard: a replacement is either still unstable, or among the unfinished writes
+        // that `on_persist_entries` has checked. Without any of these checks, it could be applied
+        // before it is durable.
         if !self.matches(index, term)? {
             return Ok(false);
         }
@@ -342,8 +360,9 @@ impl<S: Storage> RaftLog<S> {
     pub(crate) fn restore(&mut self, snapshot: Snapshot) {
         // BEGIN SOLUTION 2CA.log_restore
         let (index, term) = place_of(&snapshot);
-        // After the commit index, the entries on disk may differ from the leader's, so they no
-        // longer count.
+        // After the old commit index, the entries on disk may differ from the leader's, so they no
+        // longer count. An append would lower `persisted`, too. But if this node were elected
+        // first, it would count its own unwritten entries as copies, and commit them too early.
         self.persisted = self.persisted.min(self.committed);
         self.committed = index;
         self.unstable.restore(index, term, snapshot);

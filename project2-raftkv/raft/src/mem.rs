@@ -98,9 +98,12 @@ impl MemStorage {
     /// `Unavailable` if the log ends before `index`.
     pub fn compact(&mut self, index: u64) -> Result<(), StorageError> {
         // BEGIN SOLUTION 2CA.compact
+        // A late request is not a failure, but `term` would report `Compacted` for it.
         if index <= self.truncated.0 {
             return Ok(());
         }
+        // Read the term while the entry exists. This also refuses an index beyond the end, for
+        // which `drain` would panic.
         let term = self.term(index)?;
         // Remove entry `index`, too. The remaining log starts at `index + 1`.
         let gone = self.position(index + 1)?;

@@ -30,9 +30,14 @@ impl<S: Storage> Raft<S> {
     pub(crate) fn pre_campaign(&mut self) {
         // BEGIN SOLUTION 2X.pre_vote
         self.role = Role::PreCandidate;
+        // The timer has just restarted. With CheckQuorum, a node that still knew its leader would
+        // ignore the other candidates for another election timeout, and delay the election.
         self.leader_id = NOBODY;
+        // A yes to an earlier attempt may be from a node that would now say no. With it, we could
+        // start a campaign that deposes the leader and cannot win.
         self.votes.clear();
         self.draw_election_timeout();
+        // A single voter gets no answer, so it must go on here or never.
         if self.record_vote(self.id, true) == VoteResult::Won {
             self.ask_for_votes(Bytes::new());
             return;
@@ -49,12 +54,18 @@ impl<S: Storage> Raft<S> {
     /// module says.
     pub(crate) fn handle_request_pre_vote(&mut self, m: &Message) {
         // BEGIN SOLUTION 2X.pre_vote
+        // Our vote and our leader belong to our own term. If they counted for a later one, the
+        // nodes that have elected a leader would never agree to replace it.
         let free = m.term > self.term
             || self.vote == m.from
             || (self.vote == NOBODY && self.leader_id == NOBODY);
+        // Thesis 9.6: a node whose log is behind would start a campaign that only deposes the
+        // leader. A yes is not recorded in `vote`, where it would overwrite the vote of our own
+        // term.
         let granted = free && self.is_up_to_date(m.index, m.log_term);
         // A yes carries the term of the request. Our own term may be lower, and the answer would be
-        // ignored as out of date.
+        // ignored as out of date. A no carries our own, or the candidate would adopt a term that
+        // has not begun, and depose the leader.
         let term = if granted { m.term } else { self.term };
         let answer = message(MessageType::MsgRequestPreVoteResponse, m.from);
         self.send(Message { reject: !granted, term, ..answer });
@@ -67,7 +78,10 @@ impl<S: Storage> Raft<S> {
     /// starts the real campaign. A node that can no longer win becomes a follower in its term.
     pub(crate) fn handle_pre_vote_response(&mut self, m: &Message) {
         // BEGIN SOLUTION 2X.pre_vote
+        // A yes for another term answers an earlier question, and its sender may say no by now.
         let stale = !m.reject && m.term != self.term + 1;
+        // A node that has heard from its leader since it asked is a follower again. Late answers
+        // would make it campaign and depose that leader.
         if self.role != Role::PreCandidate || stale {
             return;
         }

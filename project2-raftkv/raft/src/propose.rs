@@ -60,15 +60,22 @@ impl<S: Storage> Raft<S> {
     /// proposals have none.
     pub(crate) fn append_proposals(&mut self, entries: &mut [Entry]) -> Result<()> {
         // BEGIN SOLUTION 2AB.propose
+        // A removed leader is about to step down. No later leader sends it anything, so it could
+        // not tell the proposer what became of the entry.
         if !self.progress.contains_key(&self.id) {
             return Err(Error::NotAMember);
         }
         let (waiting, limit) = (self.uncommitted_size, self.config.max_uncommitted_size);
         let size = size_of(entries);
+        // A leader that is cut off commits nothing, so proposals would fill its memory. Without
+        // `waiting > 0`, one that is larger than the limit would never be accepted. Without
+        // `size > 0`, such a large one would hold up empty entries, which take no room.
         if waiting > 0 && size > 0 && waiting.saturating_add(size) > limit {
             return Err(Error::ProposalDropped { waiting, limit });
         }
         self.uncommitted_size = waiting.saturating_add(size);
+        // Only after the check of the whole batch. An error tells the caller that nothing was
+        // appended, so its retry would execute an appended part twice.
         for entry in entries {
             self.append_own(mem::take(entry));
         }

@@ -181,7 +181,8 @@ impl<S: Storage> Raft<S> {
     /// `log.persisted`.
     pub(crate) fn reset(&mut self, term: u64) {
         // BEGIN SOLUTION 2AA.become_follower
-        // 5.2: one vote per term. A vote given in this term stays valid.
+        // 5.2: one vote per term. A vote given in this term stays valid. If it were cleared, a
+        // second candidate could get it, and the term could have two leaders.
         if self.term != term {
             self.term = term;
             self.vote = NOBODY;
@@ -191,17 +192,25 @@ impl<S: Storage> Raft<S> {
         self.heartbeat_elapsed = 0;
         // 5.2: a new random timeout each time, so that a split vote does not repeat.
         self.draw_election_timeout();
+        // Votes of two campaigns could add up to a majority that neither term has.
         self.votes.clear();
         let next_index = self.log.last_index() + 1;
         for (&id, progress) in &mut self.progress {
-            // Entries acknowledged to an earlier leader may have been replaced since.
+            // Entries acknowledged in an earlier leadership may have been replaced since. An old
+            // match index would count as a copy of the new entry at that index.
             progress.reset(next_index);
             if id == self.id {
+                // Only durable entries count as our copy. Here that is a second guard: the log has
+                // only entries of earlier terms, which are not committed by counting (5.4.2).
                 progress.match_index = self.log.persisted;
             }
         }
         self.opening = false;
+        // A later leadership releases only its own proposals, so these bytes would take up room
+        // forever.
         self.uncommitted_size = 0;
+        // A waiting read may have arrived after another leader's write. If this node led again, a
+        // new round would confirm the read at its old index.
         self.reads.reset();
         // END SOLUTION
     }
@@ -233,8 +242,11 @@ impl<S: Storage> Raft<S> {
         self.role = Role::Leader;
         self.leader_id = self.id;
         self.opening = true;
+        // The entries up to here are not in `uncommitted_size`, so applying them must not make room
+        // for more proposals.
         self.inherited = self.log.last_index();
-        // 5.2: heartbeats at once, so that no other node starts a campaign.
+        // 5.2: heartbeats at once, so that no other node times out and deposes us. From stage 2AB
+        // on, the append of the empty entry does that, too.
         self.bcast_heartbeat();
         // END SOLUTION
     }

@@ -177,12 +177,22 @@ impl<S: Storage> RawNode<S> {
         let raft = &self.raft;
         !raft.messages.is_empty()
             || !raft.persisted_messages.is_empty()
+            // Only `ready` builds appends. A probe after a refusal would wait for the next
+            // heartbeat.
             || raft.owes_appends()
+            // A leader that steps down for CheckQuorum changes nothing else, and its driver would
+            // not notice.
             || raft.soft_state() != self.soft_state
+            // A term that is learned from an answer may change nothing else, and would stay
+            // unwritten until the next event.
             || raft.hard_state() != self.hard_state
+            // A lease or a group of one releases a read without a message. It would not be served.
             || !raft.read_states.is_empty()
             || raft.log.unstable.snapshot.is_some()
+            // A group of one sends nothing, so its proposals would stay unwritten.
             || !raft.log.unstable.entries.is_empty()
+            // The disk's report may be all that an entry has waited for. Its client would then wait
+            // until something else makes a Ready.
             || raft.log.has_next_entries(self.handed_out)
         // END SOLUTION
     }
@@ -209,6 +219,8 @@ impl<S: Storage> RawNode<S> {
     #[inline]
     pub fn ready(&mut self) -> Result<Ready> {
         // BEGIN SOLUTION 2AC.ready
+        // Before the outbox is taken, so that the appends leave while our own disk writes their
+        // entries (thesis 10.2.1). Otherwise they would be one Ready late.
         self.raft.send_appends()?;
         self.number += 1;
         let (messages, persisted_messages) = self.messages();
@@ -218,16 +230,23 @@ impl<S: Storage> RawNode<S> {
         let log = &self.raft.log;
         let last_entry = log.unstable.entries.last().map(|entry| (entry.index, entry.term));
         let snapshot = log.unstable.snapshot.as_ref().map(|snapshot| place_of(snapshot).0);
+        // The storage still has the old log. Its committed entries would be applied on top of the
+        // snapshot, and overwrite newer data.
         let since = self.handed_out.max(snapshot.unwrap_or(0));
+        // Without a limit, a node that is far behind would read its whole backlog into memory.
         let limit = self.raft.config.max_committed_size_per_ready;
         let committed_entries = log.next_entries(since, limit)?;
 
-        // Figure 2: a restart must find the term, the vote and the log.
+        // Figure 2: a restart must find the term, the vote and the log, or the node could vote
+        // twice or lose acknowledged entries. It learns a commit index again, so that alone needs
+        // no sync.
         let promised = |state: &HardState| (state.term, state.vote);
         let must_sync = last_entry.is_some()
             || snapshot.is_some()
             || promised(&hard_state) != promised(&self.hard_state);
 
+        // The cursors move only in `stored`. If they moved here, and the driver dropped this Ready
+        // after a failed write, no later one would have its states and entries.
         self.taken = Some(Record {
             number: self.number,
             soft_state,
@@ -262,6 +281,9 @@ impl<S: Storage> RawNode<S> {
         // BEGIN SOLUTION 2AC.ready
         let (at_once, mut after) = self.raft.take_messages();
         let state = self.raft.hard_state();
+        // A vote that has left and is then lost in a crash could be given again, and elect a second
+        // leader. Compare with the disk, not with the last Ready: that may still be in flight when
+        // a candidate asks again.
         if (state.term, state.vote) == self.durable {
             return (at_once, after);
         }
@@ -288,13 +310,19 @@ impl<S: Storage> RawNode<S> {
         // BEGIN SOLUTION 2AC.ready
         let record = self.taken.take().filter(|record| record.number == number);
         let record = record.expect("a Ready is advanced once, and before the next one is taken");
+        // The record's values, not the node's current ones. Otherwise a vote since the Ready was
+        // taken would leave without being written, and entries that were committed since would
+        // never be applied.
         self.soft_state = record.soft_state;
         self.hard_state = record.hard_state;
         self.handed_out = record.handed_out;
+        // Otherwise applied proposals would still count, and an idle leader would refuse writes.
         self.raft.release(record.released);
         if let Some(index) = record.snapshot {
             self.raft.log.stable_snapshot(index);
         }
+        // Only up to this Ready's last entry, and only if the term still matches. An entry that has
+        // arrived or replaced it since would be acknowledged, but never written.
         if let Some((index, term)) = record.last_entry {
             self.raft.log.stable_to(index, term);
         }
@@ -312,15 +340,23 @@ impl<S: Storage> RawNode<S> {
     /// The storage failed.
     pub fn on_persist_ready(&mut self, number: u64) -> Result<()> {
         // BEGIN SOLUTION 2AC.on_persist
+        // One sync may cover several Readys. If we skipped an earlier one, its entries would not be
+        // applied until a later write. If we took a later one, a leader would count a copy that a
+        // crash can still remove.
         while let Some(record) = self.in_flight.front()
             && record.number <= number
             && let Some(record) = self.in_flight.pop_front()
         {
+            // Not the current term and vote. They may be newer than the disk's, and messages that
+            // depend on them would leave too early.
             self.durable = (record.hard_state.term, record.hard_state.vote);
             if let Some(index) = record.snapshot {
                 self.raft.log.persist_snapshot(index);
             }
             if let Some((index, term)) = record.last_entry {
+                // With the term that was written, not the log's term at that index. A replacement
+                // that is still being written would otherwise count as durable, and could be
+                // applied.
                 self.raft.on_persist_entries(index, term)?;
             }
         }

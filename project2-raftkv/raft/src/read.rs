@@ -157,7 +157,7 @@ impl<S: Storage> Raft<S> {
         // BEGIN SOLUTION 2AB.read_index
         let index = self.log.committed;
         // Thesis 6.4, step 1. Until an entry of our own term is committed, the group's commit index
-        // may be higher than ours.
+        // may be higher than ours, and the read would miss acknowledged writes.
         if !self.log.matches(index, self.term)? {
             return Err(Error::ReadDropped("the leader has not committed an entry of its term"));
         }
@@ -165,9 +165,13 @@ impl<S: Storage> Raft<S> {
             self.answer_read(from, index, context);
             return Ok(());
         }
+        // A leader that is cut off confirms no read, so they would fill its memory.
         if self.reads.waiting.len() >= MAX_WAITING {
             return Err(Error::ReadDropped("too many reads are waiting"));
         }
+        // Thesis 6.4, step 3. A round that has left may have been answered before another leader
+        // was elected and wrote, so it could confirm a stale read. A round that is still in the
+        // outbox leaves after this read arrived, and can be shared.
         if !self.reads.round_unsent {
             self.bcast_heartbeat();
         }

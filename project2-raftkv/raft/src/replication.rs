@@ -69,14 +69,21 @@ impl<S: Storage> Raft<S> {
     pub(crate) fn maybe_send_append(&mut self, to: u64) -> Result<bool> {
         // BEGIN SOLUTION 2AB.send_append
         let Some(progress) = self.progress.get_mut(&to) else { return Ok(false) };
+        // This ends the loop in `send_appends`, which would otherwise send empty appends or the
+        // same probe without end.
         if !progress.wants_append(self.log.last_index()) {
             return Ok(false);
         }
         let next = progress.next_index;
+        // Section 7: the member cannot check a base without its term. If the base is compacted, so
+        // are the entries that the member needs next.
         let Some(base_term) = self.log.term(next - 1)? else { return self.send_snapshot(to) };
+        // A second guard: a log that knows the base also has the entries after it.
         let Some(entries) = self.log.entries(next, self.config.max_size_per_msg)? else {
             return self.send_snapshot(to);
         };
+        // Only as far as this message reaches. If the size limit has cut it short, the end of the
+        // log would leave a gap, and the member would refuse the next append.
         progress.sent(next - 1 + entries.len() as u64, size_of(&entries));
         self.send(Message {
             index: next - 1,
@@ -103,19 +110,24 @@ impl<S: Storage> Raft<S> {
         let answer =
             Message { commit: committed, ..message(MessageType::MsgAppendResponse, m.from) };
         if m.index < committed {
-            // A late append. Tell the leader the last index that is known to match.
+            // The base may be compacted here, and refusals would send the leader back until it
+            // needs a snapshot. It has all committed entries (5.4.3), so acknowledge those, but no
+            // later ones, which may be another leader's.
             self.send(Message { index: committed, ..answer });
             return Ok(());
         }
         let accepted = self.log.maybe_append(m.index, m.log_term, m.commit, m.entries)?;
         if let Some(last_new) = accepted {
             let commit = self.log.committed;
+            // Not our last index: entries after the append may be another leader's, and this leader
+            // would count them as copies of its own.
             self.send(Message { index: last_new, commit, ..answer });
             return Ok(());
         }
         let (hint, hint_term) = self.log.find_conflict_by_term(m.index, m.log_term, committed)?;
         self.send(Message {
             reject: true,
+            // The leader tells by the base whether a refusal is late.
             index: m.index,
             reject_hint: hint,
             log_term: hint_term,
@@ -153,13 +165,21 @@ impl<S: Storage> Raft<S> {
         let Some(progress) = self.progress.get_mut(&m.from) else { return Ok(()) };
         let news = progress.maybe_update(m.index);
         match progress.state {
+            // Also without `news`: a member that has missed nothing acknowledges the same index
+            // again, and would stay paused until it answers a heartbeat. A lower index answers an
+            // older append, and the probe is still on its way.
             ProgressState::Probe if m.index == progress.match_index => progress.become_replicate(),
+            // After a late answer with a lower index, the next entries may still be compacted, and
+            // the member would get a second snapshot.
             ProgressState::Snapshot(index) if progress.match_index >= index => {
                 progress.become_replicate();
             }
+            // Later appends are still on their way. Freeing them, too, would let a slow member get
+            // more than its window.
             ProgressState::Replicate => progress.inflights.free_to(m.index),
             ProgressState::Probe | ProgressState::Snapshot(_) => {}
         }
+        // This only saves work: no other answer can move the commit index.
         if news && m.index > self.log.committed {
             self.maybe_commit()?;
         }
@@ -179,8 +199,11 @@ impl<S: Storage> Raft<S> {
         // BEGIN SOLUTION 2AB.refused
         let Some(progress) = self.progress.get_mut(&m.from) else { return Ok(()) };
         let mut hint = m.reject_hint.min(self.log.last_index());
+        // 0 means unknown. Taken for a term, it would make the search skip entries that the member
+        // has, and we would send them again, or even a snapshot.
         if m.log_term > 0 {
-            // Our entries of larger terms cannot be in its log: skip them all.
+            // End of 5.3: our entries of larger terms cannot be in its log. Skip them all, or each
+            // would cost another round trip.
             let floor = progress.match_index;
             (hint, _) = self.log.find_conflict_by_term(hint, m.log_term, floor)?;
         }
@@ -200,7 +223,9 @@ impl<S: Storage> Raft<S> {
         // BEGIN SOLUTION 2AB.maybe_commit
         let matched = |id| self.progress.get(&id).map_or(0, |progress| progress.match_index);
         let index = self.quorum.committed(&matched);
-        // 5.4.2: only entries of the leader's own term are committed by counting (figure 8).
+        // 5.4.2: only entries of the leader's own term are committed by counting. A candidate with
+        // a later last term can win without an older entry, and replace it even on a majority
+        // (figure 8). An index that is not new would cost each member a needless append.
         if index <= self.log.committed || !self.log.matches(index, self.term)? {
             return Ok(());
         }
@@ -271,10 +296,14 @@ impl Progress {
     fn maybe_update(&mut self, index: u64) -> bool {
         // BEGIN SOLUTION 2AB.accepted
         let news = index > self.match_index;
+        // A late answer must not lower the match index. We would forget a copy, and a commit that
+        // needs it would wait until the member has acknowledged it again.
         if news {
             self.match_index = index;
             self.paused = false;
         }
+        // In a stream, the next index is ahead of the answers. Moving it back would repeat the
+        // entries that are on their way.
         self.next_index = self.next_index.max(index + 1);
         news
         // END SOLUTION
@@ -293,20 +322,30 @@ impl Progress {
     fn maybe_decrease(&mut self, rejected: u64, hint: u64) -> bool {
         // BEGIN SOLUTION 2AB.refused
         match self.state {
+            // The refused append left before the snapshot. Going back would send a second one.
             ProgressState::Snapshot(_) => false,
             ProgressState::Replicate => {
+                // One lost append causes a refusal of each later one. If this base was acknowledged
+                // since, going back would end a healthy stream and repeat entries.
                 if rejected <= self.match_index {
                     return false;
                 }
-                // An earlier append was lost. Go back to the last acknowledged entry.
+                // An earlier append was lost, so the member would refuse all later ones, too. Go
+                // back to the last acknowledged entry.
                 self.become_probe();
                 true
             }
             ProgressState::Probe => {
+                // Only the answer to the latest probe counts. Each late refusal would otherwise
+                // send another probe with the same entries.
                 if rejected + 1 != self.next_index {
                     return false;
                 }
+                // A correct hint is before the refused base, so `min` is a second guard: a wrong
+                // one would repeat this probe forever. A late hint may be before `match_index`, and
+                // without `max`, we would send acknowledged entries again.
                 self.next_index = rejected.min(hint + 1).max(self.match_index + 1);
+                // Otherwise each step back would wait for the answer to a heartbeat.
                 self.paused = false;
                 self.owed = true;
                 true

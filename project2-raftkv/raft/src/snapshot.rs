@@ -40,17 +40,22 @@ impl<S: Storage> Raft<S> {
     pub(crate) fn send_snapshot(&mut self, to: u64) -> Result<bool> {
         // BEGIN SOLUTION 2CA.send_snapshot
         let Some(progress) = self.progress.get_mut(&to) else { return Ok(false) };
+        // The member may be dead, and a snapshot is costly to build and send.
         if !progress.recent_active {
-            // The member may be dead. Try again after its next answer to a heartbeat.
+            // Try again after its next answer to a heartbeat. Without the pause, the append would
+            // stay owed, so `has_ready` would stay true and the driver would spin.
             progress.pause();
             return Ok(false);
         }
-        // An older snapshot would leave a gap before our log.
+        // An older snapshot would leave a gap before our log, so the member would install it and
+        // still need another one.
         let at_least = self.log.first_index()? - 1;
         let Some(snapshot) = self.log.snapshot(at_least, to)? else {
             progress.pause();
             return Ok(false);
         };
+        // Otherwise the member would still want an append, and `send_appends` would send snapshots
+        // without end.
         progress.become_snapshot(place_of(&snapshot).0);
         let m = message(MessageType::MsgSnapshot, to);
         self.send(Message { snapshot: Some(snapshot), ..m });
@@ -68,6 +73,9 @@ impl<S: Storage> Raft<S> {
             Some(snapshot) => self.restore(snapshot)?,
             None => false,
         };
+        // A snapshot that was not needed is answered, too, or the leader would send no appends
+        // until its transport reports. If our log has stayed, its entries after the commit index
+        // may be another leader's, and must not count as copies.
         let index = if restored { self.log.last_index() } else { self.log.committed };
         let answer = message(MessageType::MsgAppendResponse, m.from);
         self.send(Message { index, commit: self.log.committed, ..answer });
@@ -89,8 +97,11 @@ impl<S: Storage> Raft<S> {
     pub(crate) fn restore(&mut self, snapshot: Snapshot) -> Result<bool> {
         // BEGIN SOLUTION 2CA.restore
         let (index, term) = place_of(&snapshot);
-        // A late or repeated snapshot. It must not undo committed entries.
+        // A late or repeated snapshot. If its last entry is compacted here, the comparison below
+        // would fail, and the state machine would go back in time.
         if index <= self.log.committed {
+            // The snapshot was taken before this node joined, so its members would put the node
+            // outside its own group. A later one will include this node.
             return Ok(false);
         }
         let conf = snapshot.metadata.as_ref().and_then(|meta| meta.conf_state.clone());
@@ -100,11 +111,15 @@ impl<S: Storage> Raft<S> {
             // The snapshot was taken before this node joined. A later one will include this node.
             return Ok(false);
         }
-        // Section 7, InstallSnapshot 6: the log continues after the snapshot, so keep it.
+        // Section 7, InstallSnapshot 6: keep a log that has the snapshot's last entry. The leader
+        // may have counted our entries after it, and dropping them could lose a committed one.
         if self.log.matches(index, term)? {
             self.log.commit_to(index);
             return Ok(false);
         }
+        // We will never apply the changes of members that the snapshot covers, and would go on
+        // counting the votes of a former group. This comes first, so that an invalid configuration
+        // leaves the log unchanged.
         self.set_conf(&conf)?;
         self.log.restore(snapshot);
         Ok(true)

@@ -103,19 +103,26 @@ impl<S: Storage> Raft<S> {
             // 5.1: a node that sees a higher term adopts it and stops leading or campaigning.
             Ordering::Greater => {
                 match kind {
+                    // Thesis 9.6: these two name a term that has not begun. Adopting it would
+                    // depose the leader, although no election was won or even started.
                     T::MsgRequestPreVote => {}
                     T::MsgRequestPreVoteResponse if !m.reject => {}
                     T::MsgAppend | T::MsgHeartbeat | T::MsgSnapshot => {
                         self.become_follower(m.term, m.from);
                     }
+                    // The sender need not lead. If we took a candidate for the leader, we would
+                    // refuse it our vote.
                     _ => self.become_follower(m.term, NOBODY),
                 }
                 true
             }
-            // 5.1: refuse requests from an earlier term. The answer carries our term. With PreVote
-            // and CheckQuorum, terms rarely rise, and a node with a higher term would be stuck
-            // without this answer (thesis 9.6).
+            // 5.1: refuse requests from an earlier term. The answer carries our term, so a deposed
+            // leader steps down. With CheckQuorum, the others ignore our vote requests, and only
+            // this answer lets us rejoin them (thesis 4.2.3).
             Ordering::Less => {
+                // The answers copy nothing from the request, because its sender may lead our term
+                // by now. It would count an index as a copy of its entries, and a context as the
+                // confirmation of a read.
                 let refuse = |kind| Message { reject: true, ..message(kind, m.from) };
                 match kind {
                     T::MsgHeartbeat => self.send(message(T::MsgHeartbeatResponse, m.from)),
@@ -124,6 +131,8 @@ impl<S: Storage> Raft<S> {
                     }
                     T::MsgRequestVote => self.send(refuse(T::MsgRequestVoteResponse)),
                     T::MsgRequestPreVote => self.send(refuse(T::MsgRequestPreVoteResponse)),
+                    // A late vote would count for another election, and a late acknowledgement for
+                    // entries that may have been replaced since.
                     _ => {}
                 }
                 false

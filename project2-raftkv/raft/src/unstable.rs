@@ -72,13 +72,15 @@ impl Unstable {
     pub(crate) fn replace_after(&mut self, prev_index: u64, prev_term: u64, entries: Vec<Entry>) {
         // BEGIN SOLUTION 2AB.replace_after
         if prev_index < self.offset {
-            // The new entries start before this part. The end of the storage is invalid, too, until
-            // a Ready overwrites it.
+            // The cut is in the storage, where Raft can remove nothing. Move this part back to hide
+            // the old entries, or they would stay in the log until a Ready overwrites them.
             self.offset = prev_index + 1;
             self.base_term = prev_term;
             self.entries = entries;
             return;
         }
+        // The storage does not have the entries before the cut yet. Dropping them would leave a
+        // gap.
         let keep = usize::try_from(prev_index + 1 - self.offset).unwrap_or(usize::MAX);
         self.entries.truncate(keep);
         self.entries.extend(entries);
