@@ -142,7 +142,7 @@ fn only_the_refusal_of_the_latest_probe_counts(run: &mut World) -> Outcome {
 // graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.16
 /// The next probe starts before the refused base, even if the hint does not.
 ///
-/// Otherwise the leader would repeat the same probe forever.
+/// Otherwise a wrong hint would make the leader repeat the same probe forever.
 ///
 /// Hint: the refused base and the hint are both limits for the next index. Take the lower one.
 fn the_next_probe_starts_before_the_refused_base(run: &mut World) -> Outcome {
