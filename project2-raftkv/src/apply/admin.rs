@@ -107,6 +107,8 @@ impl AdminExec for CompactLog {
             compact_log: Some(CompactLogResponse {}),
             ..Default::default()
         };
+        // A log that starts after an unapplied entry could never restore that entry's effect. This
+        // is a second guard: `log_gc` chooses only entries that the leader has applied.
         if compact.compact_index > scope.state.applied_index {
             let (index, applied) = (compact.compact_index, scope.state.applied_index);
             return Err(Refusal::Invalid(format!(
@@ -114,6 +116,8 @@ impl AdminExec for CompactLog {
             )));
         }
         let before = scope.state.truncated_state.unwrap_or_default();
+        // A new leader may propose a cut before it has applied a larger one. Moving back would name
+        // entries that may be gone, and the next start would refuse the log.
         if compact.compact_index <= before.index {
             return Ok((response, None));
         }

@@ -126,17 +126,27 @@ impl<A: AdminExec> Apply<A> {
         // BEGIN SOLUTION 2B.apply
         let (mut entries, mut outcomes, mut written) = (Vec::new(), Vec::new(), 0);
         for entry in task.entries {
+            // Raft hands out each entry once and in order, so a gap is a fault of this store. If it
+            // went on, its data would differ from the other replicas' without any error.
             if entry.index != self.state.applied_index + 1 {
                 let (here, next) = (self.state.applied_index, entry.index);
                 return Err(Error::Corrupt(format!("entry {next} came after entry {here}")));
             }
+            // A refusal is only this entry's result. As an error, it would stop every replica at
+            // this entry, and again after each restart.
             let answer = self.apply_entry(&entry, batch, &mut outcomes, &mut written);
+            // After each entry, because an admin command reads this index, and replicas divide the
+            // log into different tasks.
             self.state.applied_index = entry.index;
             self.state.commit_index = entry.index;
+            // Also for a refused entry: a snapshot's label takes its term from here. With a wrong
+            // term, the receiver would reject the append that follows the snapshot.
             self.state.commit_term = entry.term;
             entries.push((entry.index, entry.term, answer));
         }
-        // Use the same batch as for the data, so that both are durable or neither is.
+        // Use the same batch as for the data. If the index were committed first, a crash could skip
+        // these entries forever. If the data were, it would be ahead of the index that a restart
+        // and a snapshot's label rely on.
         self.save(batch);
         let applied_index = self.state.applied_index;
         Ok(ApplyResult { region: task.region, applied_index, entries, outcomes, written })
@@ -170,6 +180,7 @@ impl<A: AdminExec> Apply<A> {
         written: &mut u64,
     ) -> Applied {
         // BEGIN SOLUTION 2B.apply
+        // Before decoding: the data of such an entry is a change of members, not a request.
         if entry.entry_type() != EntryType::EntryNormal {
             let mut scope =
                 AdminScope { region: &mut self.region, state: &mut self.state, entry, batch };
@@ -184,7 +195,8 @@ impl<A: AdminExec> Apply<A> {
             .map_err(|error| Refusal::Invalid(format!("the entry is not a command: {error}")))?;
         let header = request.header.unwrap_or_default();
         // The epoch was already checked at the proposal, but an earlier entry may have changed the
-        // region since.
+        // region since. After a split, this write could change a key of the other region, and
+        // overwrite a newer value from that region's log.
         region::check_epoch(&self.region, header.region_epoch.as_ref())?;
         if let Some(admin) = &request.admin_request {
             let mut scope =
@@ -193,7 +205,8 @@ impl<A: AdminExec> Apply<A> {
             outcomes.extend(outcome);
             return Ok(respond(entry, Vec::new(), Some(response)));
         }
-        // Decode all commands before the first write.
+        // Decode all commands before the first write. A write cannot be taken out of the batch, so
+        // a later refusal would leave half of the entry applied.
         for modify in cmd::batch(&request.requests)? {
             *written += write(batch, modify);
         }

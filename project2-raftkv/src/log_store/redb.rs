@@ -55,8 +55,9 @@ impl RedbLog {
     fn append(batch: &mut WriteBatch, region: u64, entries: &[Entry]) {
         // BEGIN SOLUTION 2B.log_append
         let Some(first) = entries.first() else { return };
-        // Every round that starts at or after the first new entry is replaced entirely. A round
-        // that starts before it may also contain replaced entries, but the new key clips them.
+        // Every round that starts at or after the first new entry is replaced entirely. If a later
+        // one stayed, its key would clip the new entries, and its old ones would be read instead. A
+        // round that starts earlier may also contain replaced entries, but the new key clips them.
         batch.delete_range(CF_DEFAULT, keys::log_range(region, first.index, None));
         batch.put(CF_DEFAULT, keys::log_key(region, first.index), encode(entries));
         // END SOLUTION
@@ -69,6 +70,8 @@ impl RedbLog {
     fn compact(&self, batch: &mut WriteBatch, region: u64, index: u64) -> Result<()> {
         // BEGIN SOLUTION 2CB.log_compact
         let snapshot = self.engine.snapshot()?;
+        // A round's key is its first index, so the round with the first needed entry may have a key
+        // at or before `index`. Removing all keys up to `index` would lose that entry.
         let Some(keep) = round_of(&snapshot, region, index.saturating_add(1))? else {
             return Ok(());
         };

@@ -22,6 +22,9 @@ impl<N: RaftNode> Peer<N> {
     pub fn on_persisted(&mut self, number: u64, round: &mut Round) -> Result<()> {
         // BEGIN SOLUTION 2B.persisted
         let mut last = None;
+        // Only from the front: a Ready without a write may acknowledge an entry that an earlier one
+        // is still writing. Such a Ready gets no report of its own, so without `!first.sync` its
+        // messages would wait for the next write.
         while let Some(first) = self.unpersisted.front()
             && (first.number <= number || !first.sync)
             && let Some(durable) = self.unpersisted.pop_front()
@@ -33,6 +36,9 @@ impl<N: RaftNode> Peer<N> {
             }
         }
         let Some(last) = last else { return Ok(()) };
+        // Any waiting Ready may have replaced entries that were just written, and then the disk has
+        // only the old ones. The cache must keep the new ones. This is a second guard for that: it
+        // evicts only entries that the node has handed out to be applied.
         let replaced = self.unpersisted.iter().filter_map(|ready| ready.entries);
         let replaced = replaced.map(|(first, _)| first).min().unwrap_or(u64::MAX);
         self.persisted = self.persisted.min(replaced - 1);
@@ -53,9 +59,13 @@ impl<N: RaftNode> Peer<N> {
     pub fn answer(&mut self, entries: Vec<(u64, u64, Applied)>, round: &mut Round) {
         // BEGIN SOLUTION 2B.applied
         for (index, term, answer) in entries {
+            // Take the proposals of all terms. One whose entry was replaced would otherwise wait
+            // until its deadline, and then get only "unknown".
             let later = self.proposals.split_off(&(index + 1, 0));
             let mut ours = Some(answer);
             for (place, proposal) in std::mem::replace(&mut self.proposals, later) {
+                // By the index alone, a client whose entry was replaced would get the result of
+                // another leader's entry, and believe in a write that never happened.
                 let answer = match ours.take_if(|_| place == (index, term)) {
                     Some(answer) => answer,
                     // Figure 3, State Machine Safety: no other entry will ever be applied at this
@@ -75,9 +85,15 @@ impl<N: RaftNode> Peer<N> {
     /// [`Peer::applied`] and the node both know the applied index.
     pub fn on_applied<O>(&mut self, result: ApplyResult<O>, round: &mut Round) -> Vec<O> {
         // BEGIN SOLUTION 2B.applied
+        // The proposer of an admin command has not been answered yet, and neither have the writers
+        // after it: see `PendingCommit`.
         self.answer(result.entries, round);
         self.applied = result.applied_index;
+        // In project 3, a leader refuses all changes of members until its node knows that the last
+        // one is applied.
         self.node.advance_apply_to(result.applied_index);
+        // Only now can readers see these entries. Without this call, their reads would wait for the
+        // next Ready.
         self.grant_reads(round);
         result.outcomes
         // END SOLUTION

@@ -80,11 +80,19 @@ impl<N: RaftNode> Peer<N> {
         let status = self.node.status();
         let truncated = self.node.storage().truncated().index;
         let kept = durable.saturating_sub(truncated);
+        // A few entries are cheaper than a snapshot, so wait for a slow follower. But only up to a
+        // bound, or one dead store would fill the disks of all others.
         let too_much = kept >= 2 * limits.entries || self.log_bytes >= 2 * limits.bytes;
+        // `durable` is a second guard for R4: each store also delays the removal of the entries
+        // until its own data is synced.
         let index = if too_much { durable } else { durable.min(status.slowest_match) };
+        // The slowest follower may still be at the last cut. A command for that index would change
+        // nothing, so the leader would propose it again and again.
         if index <= truncated {
             return None;
         }
+        // The entry's own term, which may be older than the leader's. An append that starts after
+        // the cut names this term, and a follower that has the entry would reject any other.
         let term = self.node.storage().term_of(index).ok()?;
         let header = RaftRequestHeader {
             region_id: self.region_id,

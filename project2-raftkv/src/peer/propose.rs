@@ -28,6 +28,9 @@ impl<N: RaftNode> Peer<N> {
         // BEGIN SOLUTION 2B.propose
         let mut write = write;
         let header = write.request.header.unwrap_or_default();
+        // Refuse before the proposal: an entry cannot be taken back, and its keys are not checked
+        // again when it is applied. `fit` comes before `encode`, because it shortens ranges that
+        // would otherwise delete keys of the next region.
         let prepared = self
             .check(&header)
             .and_then(|region| cmd::fit(&mut write.request, &region))
@@ -36,12 +39,15 @@ impl<N: RaftNode> Peer<N> {
             Ok(data) => data,
             Err(why) => return Turned::back(why, write),
         };
+        // A leader without a majority completes no write, so they would pile up in its memory. The
+        // node limits only their bytes.
         if self.proposals.len() >= MAX_PROPOSALS {
             let why = Refusal::Later("too many writes are waiting for a majority".into());
             return Turned::back(why, write);
         }
         if let Err(error) = self.node.propose(data.into()) {
-            // Too much data is uncommitted, or the node no longer leads. Both are temporary.
+            // Too much data is uncommitted, or in project 3 the leader is handing over. Nothing was
+            // appended, so a callback would wait at the previous entry, and get that one's result.
             return Turned::back(Refusal::Later(error.to_string()), write);
         }
         let status = self.node.status();
@@ -82,6 +88,8 @@ impl<N: RaftNode> Peer<N> {
         } else {
             return Err(region::region_not_found(header.region_id));
         };
+        // In project 3, this store's peer can be removed and replaced by one with a new id. A
+        // client that names the old one must learn that its map is outdated.
         if let Some(peer) = &header.peer
             && peer.store_id == self.me.store_id
             && peer.id != self.me.id
@@ -89,9 +97,14 @@ impl<N: RaftNode> Peer<N> {
             return Err(region::mismatched_peer(peer.id, self.me.id));
         }
         let status = self.node.status();
+        // Before the epoch: a follower may be behind, and would send the client an outdated region.
+        // Clients follow a hint without a pause, so naming a leader that has gone silent would use
+        // up their attempts.
         if !status.is_leader() {
             return Err(region::not_leader(region.id, self.certain_leader()));
         }
+        // A swap reads and then writes, and its latch exists only on this store. Another leader may
+        // have changed the key in between, and this write would overwrite that update.
         if header.term != 0 && header.term != status.term {
             return Err(region::stale_command("the leadership has changed since the read"));
         }

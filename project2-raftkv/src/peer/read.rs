@@ -107,9 +107,12 @@ impl<N: RaftNode> Peer<N> {
     ///   or refused for that: a later round asks again.
     fn ask_for_reads(&mut self) {
         // BEGIN SOLUTION 2B.read
+        // A number is never used again, even if its reads have expired. Otherwise a late answer
+        // could confirm a newer read, which might then miss an acknowledged write.
         let question = self.reads.questions + 1;
         if self.node.read_index(Bytes::copy_from_slice(&question.to_be_bytes())).is_err() {
-            // The reads stay fresh, and the next round asks again until their deadline.
+            // Thesis 6.4: a new leader does not know yet how much is committed. The reads stay
+            // fresh, and the next round asks again until their deadline.
             return;
         }
         self.reads.questions = question;
@@ -127,6 +130,9 @@ impl<N: RaftNode> Peer<N> {
         // BEGIN SOLUTION 2B.read
         let Ok(number) = <[u8; 8]>::try_from(&state.request_ctx[..]) else { return };
         let question = u64::from_be_bytes(number);
+        // An answer proves only that this peer led after its own question. A later read may have
+        // arrived after a new leader's write, and would miss it. Earlier groups count, too, or one
+        // missing answer would block the queue until its reads expire.
         while let Some((asked, _)) = self.reads.asked.front()
             && *asked <= question
             && let Some((_, group)) = self.reads.asked.pop_front()
@@ -143,6 +149,8 @@ impl<N: RaftNode> Peer<N> {
     fn grant(&mut self, round: &mut Round) {
         // BEGIN SOLUTION 2B.read
         let mut granted = Vec::new();
+        // Thesis 6.4: the writer of an entry may have its answer while the value is still in a
+        // batch. A read that was granted before the batch is committed would miss that write.
         while let Some((index, _)) = self.reads.at.front()
             && *index <= self.applied
             && let Some((_, group)) = self.reads.at.pop_front()

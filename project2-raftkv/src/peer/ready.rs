@@ -81,7 +81,10 @@ impl<N: RaftNode> Peer<N> {
     fn take_apart(&mut self, ready: Ready, round: &mut Round) -> Result<()> {
         // BEGIN SOLUTION 2B.ready
         let mut ready = ready;
+        // Thesis 10.2.1: a leader's appends promise nothing, so they need not wait for its disk.
         round.messages.extend(self.envelopes(std::mem::take(&mut ready.messages)));
+        // Figure 2: votes and acknowledgements do wait. If a crash took back one that was sent, a
+        // term could get two leaders, or a committed entry could be lost.
         let messages = self.envelopes(std::mem::take(&mut ready.persisted_messages));
         let entries = ready.entries.first().zip(ready.entries.last());
         self.unpersisted.push_back(Unpersisted {
@@ -95,10 +98,14 @@ impl<N: RaftNode> Peer<N> {
             self.persisted = self.persisted.min(first.index - 1);
         }
         if let Some(snapshot) = ready.snapshot.take() {
+            // Not in the round's write: if the log changed before the snapshot's data is durable, a
+            // crash would leave the entries in between in neither file.
             self.restore(snapshot, &ready, round)?;
         } else {
             let storage = self.node.storage_mut();
             storage.append(&mut round.log, &ready.entries, ready.hard_state.as_ref());
+            // A later Ready of this round must not cancel the sync that an earlier one's promises
+            // need.
             round.log.sync |= ready.must_sync;
             if ready.must_sync {
                 round.ready = Some(ready.number);
@@ -116,9 +123,12 @@ impl<N: RaftNode> Peer<N> {
         let taken = ready.number;
         self.node.advance_append_async(ready);
         if self.unpersisted.front().is_some_and(|first| first.number == taken && !first.sync) {
-            // No earlier Ready is being written, and this one has nothing to write.
+            // No earlier Ready is being written, and this one has nothing to write. No report will
+            // come, so its messages would otherwise wait for the next write.
             self.on_persisted(taken, round)?;
         }
+        // If the index of a confirmed read is already applied, no `on_applied` comes for it. The
+        // read would wait for the next write.
         self.grant_reads(round);
         Ok(())
         // END SOLUTION

@@ -124,7 +124,11 @@ pub fn open(kv: &Snapshot, log: Arc<dyn LogStore>, region: Region) -> Result<Ope
     let copy: Option<RaftLocalState> =
         load(kv, &keys::snapshot_raft_state_key(region.id), "the copy of the raft state")?;
 
+    // A peer that started with an empty log would have forgotten its vote and the entries that it
+    // has acknowledged. The check of R1 below is a second guard against that.
     let mut state = log.state(region.id)?.ok_or_else(|| lost("its log is missing"))?;
+    // The copy stays when the log moves on, and an old one would throw away acknowledged entries.
+    // The lengths do not tell which is newer, because a snapshot may replace a longer log.
     if let Some(copy) = copy
         && commit(&copy) > commit(&state)
     {
@@ -137,11 +141,14 @@ pub fn open(kv: &Snapshot, log: Arc<dyn LogStore>, region: Region) -> Result<Ope
         log.commit(&LogBatch { ops, sync: true })?;
         state = copy;
     }
-    // R1: only entries that were durable here were applied.
+    // R1: only entries that were durable here were applied. So this log has lost entries that the
+    // peer may have acknowledged, and `RaftLog::new` would refuse it, too. Check after the copy, or
+    // a crash during an installation would look like such a loss.
     if apply_state.applied_index > state.last_index || truncated.index > state.last_index {
         return Err(lost("its data is ahead of its log"));
     }
-    // R2: an applied entry was committed, even if the log's file does not say so.
+    // R2: an applied entry was committed, even if the log's file does not say so. This is a second
+    // guard: `RaftLog::new` also raises its commit index to the applied one.
     let mut hard_state = state.hard_state.unwrap_or_default();
     hard_state.commit = hard_state.commit.max(apply_state.commit_index);
     state.hard_state = Some(hard_state);

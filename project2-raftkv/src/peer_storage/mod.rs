@@ -123,16 +123,21 @@ impl PeerStorage {
             self.state.hard_state = Some(*hard_state);
         }
         if let Some(last) = entries.last() {
-            // Do not use the larger of the two indexes: the log now ends with the new entries, even
-            // if the old log was longer.
+            // Do not use the larger of the two indexes: the new entries may replace a longer log.
+            // The state would then name entries that are gone, and the next start would fail.
             self.state.last_index = last.index;
             self.last_term = last.term;
+            // Raft may need these entries for an append before the disk has them.
             self.cache.append(entries);
             batch.ops.push(LogOp::Append { region, entries: entries.to_vec() });
         }
+        // Figure 2: a new term or vote is written even without entries. Otherwise its message would
+        // wait for a write that never comes, or leave with another region's write and be forgotten
+        // in a crash. A commit index promises nothing, and the leader repeats it.
         if only_commit_differs(&before, &self.state) && entries.is_empty() {
             return;
         }
+        // In the same batch as the entries, so that no crash leaves a last index without its entry.
         batch.ops.push(LogOp::State { region, state: self.state });
         // END SOLUTION
     }

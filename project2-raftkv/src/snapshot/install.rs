@@ -72,7 +72,10 @@ impl Install {
         let region = data.region.ok_or_else(unlabelled)?;
         let view = kv.snapshot()?;
         let mut batch = WriteBatch::new();
+        // A long commit holds up every other write of the store. Removing much old data takes long,
+        // too, however small the snapshot is.
         if self.bytes <= self.at_once && is_small(&view, &region)? {
+            // A snapshot does not list deleted keys, so they would live on in this replica.
             for cf in DATA_CFS {
                 for span in data_spans(&region) {
                     batch.delete_range(cf, span);
@@ -84,6 +87,7 @@ impl Install {
                 load_part(&mut batch, staged.value())?;
             }
         } else {
+            // An open view would keep the engine from reusing the pages of the old data.
             drop(view);
             put_region(&mut batch, &region, PeerState::Applying);
             batch.put(
@@ -93,11 +97,15 @@ impl Install {
             );
             let raft_state = self.raft_state.encode_to_vec();
             batch.put(CF_DEFAULT, keys::snapshot_raft_state_key(self.region_id), raft_state);
+            // Commit the mark before the first key changes. Otherwise a crash could leave a part of
+            // the new data under the old apply state, and the peer would start with it.
             kv.write(&batch, Durability::Immediate)?;
             pieces(kv, &region)?;
             batch = WriteBatch::default();
         }
         self.finish(&mut batch, &region)?;
+        // R4: next, the store clears its log and answers the leader. If a crash could still take
+        // back the installation, the snapshot's entries would be in neither file.
         Ok(kv.write(&batch, Durability::Immediate)?)
         // END SOLUTION
     }

@@ -57,10 +57,15 @@ impl SnapSource {
     /// or if the peer is not `Normal`, because its data is then incomplete.
     pub fn build(kv: &Engine, region: u64, part_bytes: usize) -> Result<SnapSource> {
         // BEGIN SOLUTION 2CB.snap_build
+        // One view for the region, the apply state and the data, because the peer goes on applying.
+        // With an index that is newer than the data, the receiver would skip entries forever.
         let view = kv.snapshot()?;
         let nothing =
             || Error::Corrupt(format!("region {region} has no data to make a snapshot of"));
         let local = load_region(&view, region)?.ok_or_else(nothing)?;
+        // A tombstone or an `Applying` peer has incomplete data, which would still get valid
+        // checksums. For `Applying`, this is a second guard: one worker builds and installs, one
+        // job at a time.
         if local.state() != PeerState::Normal {
             return Err(nothing());
         }

@@ -111,8 +111,9 @@ impl Store {
             self.send(message);
         }
         self.write_log(round.log, round.ready);
-        // R1: the applied entries were durable before this round. R2: so this commit need not be
-        // synced.
+        // After the messages and the log, which do not depend on it: a driver may carry out this
+        // commit itself, and later effects then wait. R1: the applied entries are already durable
+        // in the log, so the commit need not be synced.
         self.commit_data();
         // The writers' entries are in the logs of a majority, and the readers' data was committed
         // before this round.
@@ -139,12 +140,16 @@ impl Store {
     /// The store's module lists [the actions](super#actions).
     fn commit_data(&mut self) {
         // BEGIN SOLUTION 2B.round
+        // The store tracks one commit at a time, and `request_commit` would panic. The data keeps
+        // collecting for the round after `kv_written`.
         if self.is_commit_running() {
             return;
         }
         if self.flush_is_due() {
             self.sync_next_commit();
         }
+        // An empty batch is not committed, so the sync would be dropped. The last writes of an idle
+        // store would then stay unsynced, and their entries could not be removed (R4).
         if self.is_next_commit_synced() && self.data.is_empty() {
             self.apply.save(&mut self.data);
         }

@@ -24,7 +24,10 @@ impl<S: Storage> MemberNode<S> {
     /// Nothing was appended.
     pub fn propose_conf_change(&mut self, change: &ConfChange) -> Result<()> {
         // BEGIN SOLUTION 3A.propose
+        // Thesis 3.10: a new entry would put the transferee behind again.
         self.refuse_while_handing_over()?;
+        // A follower's members may be outdated, so it could refuse a valid change. The leader
+        // checks a forwarded change in `sift`.
         if self.leads() {
             self.may_change(change)?;
             if let Some(other) = self.must_go_to(change) {
@@ -34,6 +37,8 @@ impl<S: Storage> MemberNode<S> {
         }
         let data = change.encode_to_vec().into();
         self.raw.propose_entry(EntryType::EntryConfChange, Bytes::new(), data)?;
+        // Only after the core has appended the entry. A dropped change would otherwise block all
+        // others until a write fills its index.
         if self.leads() {
             self.pending_conf_index = self.raw.raft().log.last_index();
         }
@@ -50,9 +55,14 @@ impl<S: Storage> MemberNode<S> {
         // BEGIN SOLUTION 3A.propose
         let raft = self.raw.raft();
         let (pending, applied) = (self.pending_conf_index, raft.log.applied());
+        // Thesis 4.1: groups that are two changes apart have majorities without a common node. A
+        // commit is not enough, because this leader counts the old members until it applies the
+        // change. This check comes first, since the pending change may make this one valid.
         if pending > applied {
             return Err(Error::ChangePending { pending, applied });
         }
+        // Every replica would refuse a bad change when it applies it, but the proposer would
+        // already have been told that it was accepted.
         conf::changed(raft.conf_state(), change).map(drop)
         // END SOLUTION
     }
@@ -74,8 +84,12 @@ impl<S: Storage> MemberNode<S> {
         let (me, now) = (self.raw.raft().id(), self.raw.raft().conf_state());
         let then = conf::changed(now, change).ok()?;
         let goes = now.voters.contains(&me) && !then.voters.contains(&me);
+        // Only voters count here: a learner cannot give the remaining voter its second vote.
         let mut others = now.voters.iter().copied().filter(|&id| id != me);
         let other = others.next()?;
+        // A single other voter may not learn of the commit before this leader is gone. It would
+        // still count two voters, and wait forever for this one's vote. Two or more others are a
+        // majority of the old group, too.
         (goes && others.next().is_none()).then_some(other)
         // END SOLUTION
     }
@@ -94,11 +108,17 @@ impl<S: Storage> MemberNode<S> {
             if entry.entry_type == i32::from(EntryType::EntryNormal) {
                 continue;
             }
+            // The data of an `EntryConfChangeV2` may happen to decode as a `ConfChange`, but this
+            // node could not apply that entry.
             let simple = entry.entry_type == i32::from(EntryType::EntryConfChange);
             let change = ConfChange::decode(entry.data.clone()).ok().filter(|_| simple);
+            // The follower has checked nothing. Without these checks, forwarding would let a second
+            // change into the log, or remove a leader that must hand over first.
             let good = change.is_some_and(|change| {
                 self.may_change(&change).is_ok() && self.must_go_to(&change).is_none()
             });
+            // `step` marks the kept change as pending only afterwards, so `may_change` would allow
+            // a second one in the same message.
             if good && kept.is_none() {
                 kept = Some(place);
             } else {

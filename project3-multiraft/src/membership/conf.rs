@@ -25,12 +25,14 @@ use super::node::MemberNode;
 /// without voters could never decide anything again, not even to add a member.
 pub fn changed(conf: &ConfState, change: &ConfChange) -> Result<ConfState> {
     // BEGIN SOLUTION 3A.apply
+    // The getter `change_type()` would take an unknown kind for `AddNode`, and add a voter.
     let kind = ConfChangeType::try_from(change.change_type);
     let kind = kind.map_err(|_| Error::BadChange("the kind of change is unknown"))?;
     let mut voters: BTreeSet<u64> = conf.voters.iter().copied().collect();
     let mut learners: BTreeSet<u64> = conf.learners.iter().copied().collect();
     let id = change.node_id;
     if id != NOBODY {
+        // Remove the node from both lists first, or a promoted learner would be in both.
         voters.remove(&id);
         learners.remove(&id);
         match kind {
@@ -39,6 +41,7 @@ pub fn changed(conf: &ConfState, change: &ConfChange) -> Result<ConfState> {
             ConfChangeType::RemoveNode => {}
         }
     }
+    // Learners do not help: without a voter, no entry could be committed to promote one.
     if voters.is_empty() {
         return Err(Error::BadChange("no voter would be left"));
     }
@@ -70,7 +73,11 @@ impl<S: Storage> MemberNode<S> {
     pub fn apply_conf_change(&mut self, change: &ConfChange) -> Result<ConfState> {
         // BEGIN SOLUTION 3A.apply
         let next = changed(self.raw.raft().conf_state(), change)?;
+        // On followers, too: one that kept the old members would count the wrong majority when it
+        // campaigns or leads.
         self.raw.set_conf(&next)?;
+        // A node without a vote does not campaign, so writes would be refused until the transfer
+        // times out.
         if self.transferee != NOBODY && !next.voters.contains(&self.transferee) {
             self.abort_transfer();
         }

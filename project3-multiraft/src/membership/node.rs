@@ -61,14 +61,17 @@ impl<S: Storage> MemberNode<S> {
         // BEGIN SOLUTION 3A.look
         let raft = self.raw.raft();
         let leads = if raft.role() == Role::Leader { raft.term() } else { 0 };
+        // This runs after every input. A reset within a leadership would cancel its transfer, and
+        // keep moving `pending_conf_index` to the end of a busy log, so no change could start.
         if leads == self.led {
             return;
         }
         self.led = leads;
-        // Thesis 4.1, with Ongaro's correction of 2015: no change before an entry of this term is
-        // committed. Waiting until it is applied here means that all earlier entries are applied
-        // too.
+        // Thesis 4.1, with Ongaro's correction of 2015: the inherited entries may contain a change
+        // that other nodes have applied. A second one could then give two majorities without a
+        // common node. Once this term's first entry is applied, all inherited ones are, too.
         self.pending_conf_index = raft.log.last_index();
+        // An old transfer would make this node refuse proposals until it times out.
         self.transferee = NOBODY;
         self.transfer_elapsed = 0;
         self.let_go = false;

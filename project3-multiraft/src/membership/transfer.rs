@@ -40,6 +40,8 @@ impl<S: Storage> MemberNode<S> {
     /// - A transferee that has the whole log already is told to campaign at once.
     fn begin_transfer(&mut self, to: u64) -> Result<()> {
         // BEGIN SOLUTION 3A.transfer
+        // Starting again would restart the timeout, so a caller that repeats its request could stop
+        // the writes forever.
         if to == self.transferee {
             return Ok(());
         }
@@ -49,8 +51,10 @@ impl<S: Storage> MemberNode<S> {
         }
         // Check first: a refused request must not cancel the current transfer.
         self.can_lead(to)?;
+        // This resets the timeout, or the new transferee would get only the rest of the old one's.
         self.abort_transfer();
         self.transferee = to;
+        // A transferee that has the whole log may send no further response that would call this.
         self.maybe_let_go();
         Ok(())
         // END SOLUTION
@@ -66,12 +70,16 @@ impl<S: Storage> MemberNode<S> {
         let no = |why| Err(Error::CannotLead { id, why });
         let raft = self.raw.raft();
         let Some(progress) = raft.progress().get(&id) else { return no("it is not a member") };
+        // A learner does not campaign, so writes would stop for an election timeout for nothing.
         if !raft.conf_state().voters.contains(&id) {
             return no("it has no vote");
         }
+        // A snapshot may well take longer than the transfer's timeout, with the same result.
         if matches!(progress.state, ProgressState::Snapshot(_)) {
             return no("a snapshot is on its way to it");
         }
+        // The missing change may be the one that removes this member. Do not demand the whole log
+        // yet: on a busy leader, no member might ever have it before the writes stop.
         if progress.match_index < self.pending_conf_index {
             return no("it may lack the last change of members, or the leader's first entry");
         }
@@ -89,11 +97,16 @@ impl<S: Storage> MemberNode<S> {
         // BEGIN SOLUTION 3A.let_go
         let raft = self.raw.raft();
         let Some(progress) = raft.progress().get(&self.transferee) else { return };
+        // Thesis 3.10: the whole log, not only the committed part. Voters with a longer log would
+        // refuse the transferee, after its campaign has deposed this leader.
         if progress.match_index < raft.log.last_index() {
             // An append is on its way or will be sent: see `Progress`. Its response calls this
             // function again.
             return;
         }
+        // Voters make an exception from their promise for a transferee. It could win and commit
+        // writes while this leader still serves old data under its lease. `let_go` keeps
+        // `resume_lease` from undoing this, since the message may arrive at any later time.
         self.raw.suspend_lease();
         self.let_go = true;
         self.raw.send(Message {
@@ -120,6 +133,8 @@ impl<S: Storage> MemberNode<S> {
     pub(super) fn tick_transfer(&mut self) {
         // BEGIN SOLUTION 3A.give_up
         self.transfer_elapsed += 1;
+        // Thesis 3.10: this leader still sends heartbeats, so no election would end the wait for a
+        // dead transferee.
         if self.transfer_elapsed >= self.raw.raft().config().election_tick {
             self.abort_transfer();
         }
@@ -146,7 +161,11 @@ impl<S: Storage> MemberNode<S> {
     pub(super) fn hear_transfer(&mut self, m: &Message) -> raftcore::Result<()> {
         // BEGIN SOLUTION 3A.pass_on
         let raft = self.raw.raft();
+        // This message bypasses the core, and so its checks of the term and the receiver. A late or
+        // misdirected request would otherwise move a leadership that it was not meant for.
         if m.term == raft.term() && (m.to == raft.id() || m.to == NOBODY) {
+            // A refusal concerns the remote caller, not this node's driver. But the driver must
+            // learn of a failed storage, and stop.
             match self.transfer_leader(m.from) {
                 Err(Error::Raft(error)) if !error.is_definite() => return Err(error),
                 _ => {}
@@ -164,6 +183,7 @@ impl<S: Storage> MemberNode<S> {
         // BEGIN SOLUTION 3A.pass_on
         let raft = self.raw.raft();
         let leader = raft.leader_id();
+        // A message to node 0 would be lost, and the caller would wait instead of asking elsewhere.
         if leader == NOBODY {
             return Err(raftcore::Error::NoLeader { term: raft.term() }.into());
         }

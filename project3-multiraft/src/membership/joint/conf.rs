@@ -86,16 +86,20 @@ fn enter(conf: &ConfState, changes: &[ConfChangeSingle], auto_leave: bool) -> Re
         if id == NOBODY {
             continue;
         }
+        // Several changes may name one node. The last one counts, or the node would be in two
+        // lists.
         for members in [&mut voters, &mut learners, &mut learners_next] {
             members.remove(&id);
         }
         match kind {
             ConfChangeType::AddNode => voters.insert(id),
+            // The old half still counts this node's vote, and a learner has none.
             ConfChangeType::AddLearnerNode if outgoing.contains(&id) => learners_next.insert(id),
             ConfChangeType::AddLearnerNode => learners.insert(id),
             ConfChangeType::RemoveNode => continue,
         };
     }
+    // The old half does not help: after leaving it, the group could never decide anything again.
     if voters.is_empty() {
         return Err(Error::BadChange("no voter would be left"));
     }
@@ -119,6 +123,7 @@ fn leave(conf: &ConfState) -> Result<ConfState> {
     if !is_joint(conf) {
         return Err(Error::BadChange("there is no joint configuration to leave"));
     }
+    // Without `learners_next`, a demoted voter would drop out of the group.
     let learners: BTreeSet<u64> =
         conf.learners.iter().chain(&conf.learners_next).copied().collect();
     Ok(ConfState {

@@ -87,9 +87,14 @@ impl<S: Storage> JointNode<S> {
     /// Nothing was appended.
     pub fn propose_conf_change(&mut self, change: &ConfChangeV2) -> Result<()> {
         // BEGIN SOLUTION 3X.propose
+        // Thesis 3.10: a new entry would put the transferee behind again.
         self.member.refuse_while_handing_over()?;
+        // A follower's members may be outdated, so only the leader checks.
         if self.member.leads() {
             self.may_change(change)?;
+            // A leader outside the new half may be gone as soon as it applies the end of the
+            // change. Nodes that have not heard of that commit may still need its vote in the old
+            // half, and could never elect a leader.
             if let Some(other) = self.must_go_to(change)? {
                 self.member.transfer_leader(other)?;
                 return Err(Error::HandsOver { to: other });
@@ -97,6 +102,8 @@ impl<S: Storage> JointNode<S> {
         }
         let data = change.encode_to_vec().into();
         self.member.raw.propose_entry(EntryType::EntryConfChangeV2, Bytes::new(), data)?;
+        // Only after the core has appended the entry. A dropped change would otherwise block all
+        // others until a write fills its index.
         if self.member.leads() {
             self.member.pending_conf_index = self.member.raft().log.last_index();
         }
@@ -113,6 +120,9 @@ impl<S: Storage> JointNode<S> {
         // BEGIN SOLUTION 3X.propose
         let raft = self.member.raft();
         let (pending, applied) = (self.member.pending_conf_index, raft.log.applied());
+        // As in stage 3A, a commit is not enough. A leader that has not applied the start of a
+        // joint change counts only the old half, while a node that has applied its end counts only
+        // the new one. Their majorities need not share a node.
         if pending > applied {
             return Err(Error::ChangePending { pending, applied });
         }
@@ -140,6 +150,8 @@ impl<S: Storage> JointNode<S> {
         // BEGIN SOLUTION 3X.go
         let now = self.member.raft().conf_state();
         let mut why_not = Error::BadChange("no voter remains to lead the group through the change");
+        // A successor that also loses its vote would have to hand over again. Try every voter that
+        // stays, or one slow voter would block the change.
         for &id in now.voters.iter().filter(|id| then.voters.contains(id)) {
             match self.member.can_lead(id) {
                 Ok(()) => return Ok(id),
@@ -162,9 +174,13 @@ impl<S: Storage> JointNode<S> {
             if entry.entry_type == i32::from(EntryType::EntryNormal) {
                 continue;
             }
+            // The follower has checked nothing. Without these checks, forwarding would let a second
+            // change into the log, or remove a leader that must hand over first.
             let good = read(entry).is_some_and(|change| {
                 self.may_change(&change).is_ok() && matches!(self.must_go_to(&change), Ok(None))
             });
+            // `step` marks the kept change as pending only afterwards, so `may_change` would allow
+            // a second one in the same message.
             if good && kept.is_none() {
                 kept = Some(place);
             } else {
@@ -188,6 +204,8 @@ impl<S: Storage> JointNode<S> {
         // BEGIN SOLUTION 3X.apply
         let next = conf::changed(self.member.raft().conf_state(), change)?;
         self.member.raw.set_conf(&next)?;
+        // A voter of only the old half could win, but it would have to hand over again before the
+        // group can leave.
         if self.member.transferee != NOBODY && !next.voters.contains(&self.member.transferee) {
             self.member.abort_transfer();
         }
@@ -209,6 +227,8 @@ impl<S: Storage> JointNode<S> {
     /// error: the next tick tries again. Only a failed storage is an error.
     fn leave(&mut self) -> raftcore::Result<()> {
         // BEGIN SOLUTION 3X.auto_leave
+        // Use the usual checks. This runs at every tick, so without them the log would fill with
+        // entries that leave, and a leader outside the new half would not hand over first.
         match self.propose_conf_change(&ConfChangeV2::default()) {
             Err(Error::Raft(error)) if !error.is_definite() => Err(error),
             _ => Ok(()),

@@ -32,19 +32,23 @@ impl Joint {
 impl Quorum for Joint {
     fn voters(&self) -> BTreeSet<u64> {
         // BEGIN SOLUTION 3X.quorum
-        // Many voters are in both halves.
+        // A candidate asks these nodes for their votes, and cannot win without those of both
+        // halves.
         self.incoming.voters().union(&self.outgoing.voters()).copied().collect()
         // END SOLUTION
     }
 
     fn committed(&self, reached: &dyn Fn(u64) -> u64) -> u64 {
         // BEGIN SOLUTION 3X.quorum
+        // Section 6: nodes at the previous or the next step count one half alone. If no majority of
+        // that half had the entry, they could elect a leader without it.
         self.incoming.committed(reached).min(self.outgoing.committed(reached))
         // END SOLUTION
     }
 
     fn won(&self, votes: &BTreeMap<u64, bool>) -> VoteResult {
         // BEGIN SOLUTION 3X.quorum
+        // Section 6: if one half were enough, the other could elect a second leader in this term.
         match (self.incoming.won(votes), self.outgoing.won(votes)) {
             (VoteResult::Won, VoteResult::Won) => VoteResult::Won,
             (VoteResult::Lost, _) | (_, VoteResult::Lost) => VoteResult::Lost,
@@ -55,6 +59,7 @@ impl Quorum for Joint {
 
     fn active(&self, set: &BTreeSet<u64>) -> bool {
         // BEGIN SOLUTION 3X.quorum
+        // A leader that hears only one half can commit nothing, so CheckQuorum must depose it.
         self.incoming.active(set) && self.outgoing.active(set)
         // END SOLUTION
     }
