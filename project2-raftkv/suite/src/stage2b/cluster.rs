@@ -86,9 +86,8 @@ fn a_power_cut_at_any_point_of_a_lone_store_loses_nothing(run: &mut Run<'_, Clus
 /// After a crash, a log still ends where the current leader's log ends.
 ///
 /// A leader that is cut off appends entries that no other store has. When it reconnects, the new
-/// leader replaces them with a shorter tail. Then the old leader loses power. If the old tail came
-/// back, the store would compare candidates with the wrong last entry. It could vote for a log that
-/// lacks entries which it has acknowledged.
+/// leader replaces them with a shorter tail. Then the old leader loses power. If its state still
+/// had the old last index, it would name entries that are gone, and the store could not start.
 ///
 /// Hint: which last index is in the state on the disk, and what happens to the entries after it?
 fn a_replaced_long_tail_is_gone_after_a_crash(run: &mut Run<'_, Cluster>) -> Outcome {

@@ -106,8 +106,8 @@ fn a_demoted_voter_keeps_its_vote_in_the_old_half(run: &mut World) -> Outcome {
 // graded: 3X after 3X.enter, chapter-3a.md#enter-and-leave
 /// In a joint configuration, any change except the one that leaves it has no effect.
 ///
-/// This holds on every replica, if such a change ever gets into the log. With three groups at once,
-/// two majorities might share no node.
+/// This holds on every replica, if such a change ever gets into the log. It would overwrite the old
+/// half, and the nodes in `learners_next` would drop out of the group.
 ///
 /// Hint: check for an old half before anything else.
 fn nothing_else_changes_in_a_joint_configuration(run: &mut World) -> Outcome {

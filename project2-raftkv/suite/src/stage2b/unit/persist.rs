@@ -92,9 +92,8 @@ fn a_term_and_a_vote_survive_a_power_cut(run: &mut Tester<'_>) -> Outcome {
 // graded: 2B after 2B.persist, chapter-2b.md#persist
 /// After a shorter tail has replaced a longer one, the log ends with its last new entry.
 ///
-/// That holds in memory and on the disk. Suppose that the old tail came back after a restart. The
-/// store would then compare candidates with the wrong last entry. It could vote for a log that
-/// lacks entries which it has acknowledged.
+/// That holds in memory and on the disk. The old last index would name entries that are gone, so
+/// the store could not start again.
 ///
 /// Hint: use the index of the last new entry, even if the old last index was larger.
 fn a_shortened_log_ends_at_its_last_new_entry(run: &mut Tester<'_>) -> Outcome {

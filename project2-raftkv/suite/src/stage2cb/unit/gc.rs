@@ -136,7 +136,8 @@ fn a_slow_follower_is_given_up_at_twice_the_limit(run: &mut Tester<'_>) -> Outco
 /// The log is never truncated beyond the last durable index of the data (R4).
 ///
 /// After a power cut, the log restores applied data that was not synced. So this rule takes
-/// precedence over the limits.
+/// precedence over the limits. It is a second guard: each store also delays the removal until its
+/// data is synced.
 ///
 /// Hint: use the smaller of the two indexes.
 fn truncation_stops_at_the_durable_index(run: &mut Tester<'_>) -> Outcome {
