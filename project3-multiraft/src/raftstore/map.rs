@@ -56,6 +56,13 @@ impl RegionMap {
             .filter(|region| overlaps(region, position, &[position, &[0]].concat()))
     }
 
+    /// Returns the region that ends where this one begins.
+    pub(super) fn before(&self, region: &Region) -> Option<&Region> {
+        let start = &region.start_key[..];
+        let (_, id) = self.starts.range::<[u8], _>((Unbounded, Excluded(start))).next_back()?;
+        self.regions.get(id).filter(|left| left.end_key == start)
+    }
+
     /// Returns the region that begins where this one ends.
     pub fn after(&self, region: &Region) -> Option<&Region> {
         if region.end_key.is_empty() {

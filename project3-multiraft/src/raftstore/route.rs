@@ -6,7 +6,7 @@
 //! | the store has another peer of the region | `MismatchPeerId` | asks PD |
 //! | the peer does not lead | `NotLeader`, with the leader if it is certain | goes to the leader |
 //! | the leader's term has changed since the client's read | `StaleCommand` | begins again |
-//! | the range has changed | `EpochNotMatch`, with the current regions | asks PD |
+//! | the range has changed | `EpochNotMatch`, with the current regions | uses them, or asks PD |
 //! | a key is outside the region | `KeyNotInRegion` | asks PD |
 //!
 //! All of these errors are definite: nothing has happened.
@@ -23,6 +23,9 @@ use raftkv::{Refusal, Result, cmd, region};
 
 use super::MultiStore;
 use crate::membership::{self, MembershipNode};
+
+/// The maximum number of regions that an `EpochNotMatch` names besides the requested one.
+const MAX_NEW_REGIONS: usize = 16;
 
 /// A request that was not accepted, with the reason.
 type Rejected = Option<(Refusal, Held)>;
@@ -209,14 +212,22 @@ impl<N: MembershipNode> MultiStore<N> {
         self.round.answers.push(request.refuse(why));
     }
 
-    /// Adds the next region to an `EpochNotMatch` error. After a split without `right_derive`, that
-    /// region is new to the client, too. For a new region on the left, it asks the scheduler.
+    /// Adds the regions that the last split has made to an `EpochNotMatch` error, so that the
+    /// client need not ask the scheduler for them. They follow the requested region, nearest first.
+    ///
+    /// Stores split with `right_derive`, so the new regions are on the left, where TiKV looks, too.
+    /// They have at least the version of the region that they came from. An unrelated neighbour may
+    /// pass this test, and is then named as this store knows it.
     pub(super) fn complete(&self, answer: &mut Answer) {
         let (Answer::Write(_, Err(refusal)) | Answer::NoRead(_, refusal)) = answer else { return };
         let Refusal::Region(error) = refusal else { return };
         let Some(mismatch) = &mut error.epoch_not_match else { return };
-        let next = mismatch.current_regions.last().and_then(|last| self.map.after(last)).cloned();
-        mismatch.current_regions.extend(next);
+        let Some(requested) = mismatch.current_regions.first() else { return };
+        let version = requested.region_epoch.unwrap_or_default().version;
+        let nearest = self.map.before(requested);
+        let left = std::iter::successors(nearest, |region| self.map.before(region));
+        let new = left.take_while(|part| part.region_epoch.unwrap_or_default().version >= version);
+        mismatch.current_regions.extend(new.take(MAX_NEW_REGIONS).cloned());
     }
 
     /// Proposes a command of the store itself. No client waits for the result.
@@ -243,3 +254,6 @@ pub(super) fn refusal_of(error: membership::Error) -> Refusal {
         error => Refusal::Later(error.to_string()),
     }
 }
+
+#[cfg(test)]
+mod tests;

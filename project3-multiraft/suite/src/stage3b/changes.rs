@@ -11,6 +11,7 @@ use sim::harness::Run;
 use crate::harness::notation;
 use crate::harness::store::bench::{Bench, Followers, config, ensure};
 use crate::harness::store::member_steps::learner;
+use crate::harness::store::pd::boundary;
 use crate::harness::store::script::{
     LEADER, ME, OTHER, PARENT, change, child, header, heartbeat, parent, parent_of,
     parent_with_learner, voter,
@@ -221,23 +222,30 @@ fn a_change_is_reported_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
 // graded: 3B after 3B.conf_change, chapter-3b.md#a-change-is-durable-first, since 0.1.4
 /// The store's map has the current members of each region.
 ///
-/// `EpochNotMatch` takes the next region from the map, and clients store it.
+/// `EpochNotMatch` takes a neighbouring region from the map, and clients store it.
 ///
 /// Hint: what does `on_members` do with the changed region?
 fn the_map_has_the_current_members(run: &mut Run<'_, Cluster>) -> Outcome {
     let left = Region { peers: vec![voter(22, 2)], ..child() };
-    let right = Region { start_key: left.end_key.clone(), ..parent_of(&[ME]) };
-    let stale = header(&Region { region_epoch: Some(epoch(3, 8)), ..child() });
-    let mut bench = Bench::with(run, ME.store_id, config(&[left, right]))?;
+    let right = Region { id: 9, start_key: boundary(b"t").into(), ..parent_of(&[voter(32, 2)]) };
+    let (start_key, end_key) = (left.end_key.clone(), right.start_key.clone());
+    let middle = Region { start_key, end_key, ..parent_of(&[ME]) };
+    let stale = |id| header(&Region { id, region_epoch: Some(epoch(3, 8)), ..parent() });
+    // Both neighbours are asked, because the `route.rs` of an older checkpoint names the region on
+    // the right.
+    let puts = [put_command(stale(left.id), b"a", b"1"), put_command(stale(right.id), b"x", b"1")];
+    let mut bench = Bench::with(run, ME.store_id, config(&[left, middle, right]))?;
     bench.followers = Followers::Silent;
     bench.lead()?;
     bench.execute(&change(3, AddLearnerNode, learner(14, 4)))?;
-    let said = bench.command(&put_command(stale, b"a", b"1"))?;
+    let of_left = bench.command(&puts[0])?;
+    let of_right = bench.command(&puts[1])?;
+    let named = [of_left.regions(), of_right.regions()].concat();
     ensure(
-        said.regions().iter().any(|region| region.id == PARENT && region.peers.len() == 2),
+        named.iter().any(|region| region.id == PARENT && region.peers.len() == 2),
         "an EpochNotMatch lacks a neighbour's current members",
-        "learner 14 was added to r7; an EpochNotMatch of its neighbour r8 must show that",
-        format!("the answer was {said}"),
+        "learner 14 was added to r7; an EpochNotMatch of its neighbour r8 or r9 must show that",
+        format!("r8 answered {of_left}, and r9 {of_right}"),
     )
 }
 

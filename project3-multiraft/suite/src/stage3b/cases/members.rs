@@ -4,18 +4,17 @@
 
 use proto::eraftpb::ConfChangeType::{self, AddLearnerNode, AddNode, RemoveNode};
 use proto::metapb::{Peer, Region};
-use proto::raft_cmdpb::RaftRequestHeader;
 use sim::cluster::protocol::Cluster;
 use sim::failure::Outcome;
 use sim::harness::Run;
 
-use super::{LEARNER, MEMBERS, STRANGER, changed, next_change};
+use super::{LEARNER, MEMBERS, STRANGER, ask_with_old_epoch, changed, neighbours, next_change};
 use crate::harness::notation;
 use crate::harness::store::cases::{
     Call, Case, Check, Checks, SharedStore, Slot, check_all, slots,
 };
-use crate::harness::store::script::{CHILD, ME, OTHER, PARENT, header};
-use crate::harness::store::test_cluster::{CommandOutcome, change_command, epoch, put_command};
+use crate::harness::store::script::{ME, OTHER, PARENT, header};
+use crate::harness::store::test_cluster::{CommandOutcome, change_command, put_command};
 
 holes::graded_tests!(Cluster);
 
@@ -41,7 +40,7 @@ struct Change {
 enum Moment {
     Answered,
     NextTick,
-    /// The region on the left has answered `EpochNotMatch`, with the next region of the map.
+    /// The neighbours have answered `EpochNotMatch`, with regions from the map.
     MapShown,
 }
 
@@ -74,15 +73,16 @@ impl Change {
     }
 }
 
-fn neighbour(slot: Slot) -> Region {
-    slot.region(CHILD, ["a", "k"], &[ME])
-}
-
 impl Case for Change {
     type Moment = Moment;
 
     fn regions(group: &[Self]) -> Vec<Region> {
-        slots(group).flat_map(|(slot, case)| [neighbour(slot), case.before(slot)]).collect()
+        let mut regions = Vec::new();
+        for (slot, case) in slots(group) {
+            regions.push(case.before(slot));
+            regions.extend(neighbours(slot, "k"));
+        }
+        regions
     }
 
     fn play(group: &[Self], store: &mut SharedStore, checks: &mut Checks<Self>) -> Outcome {
@@ -98,9 +98,7 @@ impl Case for Change {
 
         store.forget_effects();
         for (slot, _) in slots(group) {
-            let region_epoch = Some(epoch(3, 8));
-            let outdated = RaftRequestHeader { region_epoch, ..header(&neighbour(slot)) };
-            store.request(&put_command(outdated, &slot.key("b"), b"1"));
+            ask_with_old_epoch(store, slot, neighbours(slot, "k"));
         }
         store.settle()?;
         store.judge_all(checks, group, Moment::MapShown)
@@ -146,8 +144,9 @@ const CHANGING: [Check<Change>; 4] = [
         },
     ),
     Check::new("3B.conf_change", "The store's map has the region as it is now.", |call| {
+        let shows_it = |answer: &CommandOutcome| is_changed(call, answer.regions().get(1));
         (call.moment == Moment::MapShown && !call.case.is_refused())
-            .then(|| is_changed(call, call.seen.answers[0].regions().get(1)))
+            .then(|| call.seen.answers.iter().any(shows_it))
     }),
 ];
 
@@ -155,7 +154,7 @@ const CHANGING: [Check<Change>; 4] = [
 /// A store keeps the contracts of `change_members` and `on_members` in every small case.
 ///
 /// A single voter, a leader and a follower add, promote and remove voters and learners, among other
-/// requests. The test then reads the store's map: `EpochNotMatch` also names the next region.
+/// requests. The test then reads the store's map: `EpochNotMatch` also names a neighbour.
 ///
 /// Hint: the failure names the sentence. Does your code keep it for each role and each change?
 fn every_small_valid_change_keeps_the_contract(run: &mut Run<'_, Cluster>) -> Outcome {

@@ -19,8 +19,9 @@ use proto::raft_serverpb::RaftMessage;
 use sim::cluster::protocol::Cluster;
 use sim::harness::Test;
 
+use crate::harness::store::cases::{SharedStore, Slot};
 use crate::harness::store::script::{LEADER, ME, OTHER, at_conf_ver, header, voter};
-use crate::harness::store::test_cluster::change_command;
+use crate::harness::store::test_cluster::{change_command, epoch, put_command};
 
 const LEARNER: Peer = as_learner(voter(14, 4));
 /// The members of most regions.
@@ -86,4 +87,20 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
     .into_iter()
     .flatten()
     .collect()
+}
+
+/// Returns two regions with no other member: one ends at `end_of_left`, and one begins at "z".
+///
+/// Their `EpochNotMatch` shows the store's map between them. There is one on each side, because
+/// the `route.rs` of an older checkpoint names the region on the right.
+fn neighbours(slot: Slot, end_of_left: &'static str) -> [Region; 2] {
+    [slot.region(5, ["0", end_of_left], &[ME]), slot.region(6, ["z", "zz"], &[ME])]
+}
+
+/// Sends a write with an old version to each of these regions.
+fn ask_with_old_epoch(store: &mut SharedStore, slot: Slot, regions: [Region; 2]) {
+    for (region, key) in regions.into_iter().zip(["1", "z1"]) {
+        let outdated = Region { region_epoch: Some(epoch(3, 8)), ..region };
+        store.request(&put_command(header(&outdated), &slot.key(key), b"1"));
+    }
 }

@@ -8,15 +8,15 @@ use sim::cluster::protocol::{Cluster, Lane};
 use sim::failure::Outcome;
 use sim::harness::Run;
 
-use super::{MEMBERS, next_change};
+use super::{MEMBERS, ask_with_old_epoch, neighbours, next_change};
 use crate::harness::store::cases::{
     Call, Case, Check, Checks, Keys, SNAPSHOT_INDEX, SharedStore, Slot, check_all,
     digest_of_snapshot, overlap, slots,
 };
 use crate::harness::store::script::{
-    CHILD, LEADER, ME, OTHER, PARENT, TERM, at_conf_ver, header, heartbeat, tombstone,
+    CHILD, LEADER, ME, OTHER, PARENT, TERM, at_conf_ver, heartbeat, tombstone,
 };
-use crate::harness::store::test_cluster::{epoch, put_command};
+use crate::harness::store::test_cluster::{CommandOutcome, epoch};
 
 holes::graded_tests!(Cluster);
 
@@ -25,8 +25,6 @@ const PIECES: [Keys; 3] = [["a", "g"], ["g", "p"], ["p", "z"]];
 const RANGES: [Keys; 6] = [PIECES[0], PIECES[1], PIECES[2], ["a", "p"], ["g", "z"], ["a", "z"]];
 /// The id of the region that asks for room in the first piece.
 const PROBE: u64 = 20;
-/// The id of a region that ends where the first piece begins, and that this store leads.
-const NEIGHBOUR: u64 = 5;
 
 /// The state of the other region's peer.
 #[derive(Clone, Copy, PartialEq)]
@@ -52,8 +50,8 @@ struct Arrival {
 enum Moment {
     /// `has_swept` is true if there was a job for each lost range of the whole group.
     Installed { has_swept: bool },
-    /// Other regions have asked for room in each piece. The neighbour has answered `EpochNotMatch`,
-    /// with the next region of the map.
+    /// Other regions have asked for room in each piece. The neighbours have answered
+    /// `EpochNotMatch`, with regions from the map.
     Probed,
     /// The next entry is applied.
     Later,
@@ -108,10 +106,6 @@ impl Arrival {
     }
 }
 
-fn neighbour(slot: Slot) -> Region {
-    slot.region(NEIGHBOUR, ["0", "a"], &[ME])
-}
-
 fn install(group: &[Arrival], store: &mut SharedStore) -> Outcome {
     if group[0].other.is_none() {
         store.elect()?;
@@ -143,7 +137,9 @@ impl Case for Arrival {
         let mut regions = Vec::new();
         for (slot, case) in slots(group) {
             regions.extend(case.before.map(|keys| slot.region(PARENT, keys, &[LEADER, ME, OTHER])));
-            regions.extend(case.other.is_none().then(|| neighbour(slot)));
+            if case.other.is_none() {
+                regions.extend(neighbours(slot, "a"));
+            }
             if let Some((Other::WithData | Other::Removing, keys)) = case.other {
                 regions.push(slot.region(CHILD, keys, MEMBERS));
             }
@@ -161,8 +157,7 @@ impl Case for Arrival {
 
         store.forget_effects();
         for (slot, _) in slots(group) {
-            let outdated = Region { region_epoch: Some(epoch(3, 8)), ..neighbour(slot) };
-            store.request(&put_command(header(&outdated), &slot.key("1"), b"1"));
+            ask_with_old_epoch(store, slot, neighbours(slot, "a"));
             for (id, piece) in (PROBE..).zip(PIECES) {
                 store.send(&heartbeat(&slot.region(id, piece, MEMBERS), LEADER, ME));
             }
@@ -227,10 +222,12 @@ const INSTALLING: [Check<Arrival>; 7] = [
             let is_taken = call.case.stays() && overlap(piece, call.case.range);
             call.peer(id).is_none() == is_taken
         };
-        let answer = call.seen.answers.first().filter(|_| call.moment == Moment::Probed)?;
-        let is_current =
-            answer.regions().get(1).is_none_or(|next| *next == call.case.label(call.slot));
-        Some(is_current && (PROBE..).zip(PIECES).all(is_right))
+        let is_current = |answer: &CommandOutcome| {
+            answer.regions().get(1).is_none_or(|next| *next == call.case.label(call.slot))
+        };
+        (call.moment == Moment::Probed).then(|| {
+            call.seen.answers.iter().all(is_current) && (PROBE..).zip(PIECES).all(is_right)
+        })
     }),
     Check::new("3B.gate", "Later entries are applied to that region.", |call| {
         (call.moment == Moment::Later && call.case.stays())
