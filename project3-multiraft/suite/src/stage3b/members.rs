@@ -131,8 +131,8 @@ fn a_change_without_effect_does_not_raise_the_epoch(run: &mut Run<'_, Cluster>) 
 // graded: 3B after 3B.conf_change, seeds 4, chapter-3b.md#members
 /// A membership change for another `conf_ver` is refused with `EpochNotMatch`.
 ///
-/// Otherwise the plans of two schedulers could combine to produce a region that neither of them
-/// wanted.
+/// Otherwise a late command could change other members than it was made for. For the scheduler's
+/// orders, this is a second guard.
 fn a_change_with_a_stale_conf_ver_is_refused(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(1, 1))?;
     let leader = cluster.settle()?;

@@ -355,8 +355,8 @@ fn a_write_without_an_epoch_is_overtaken_too(run: &mut Run<'_, Cluster>) -> Outc
 // graded: 3B after 3B.split_ready, seeds 4, chapter-3b.md#a-client-has-not-heard
 /// A scan that began before a split returns either all keys of the old range or `EpochNotMatch`.
 ///
-/// The region shrinks while the scan waits for its read index. A result with only half of the keys
-/// would look complete. `EpochNotMatch` tells the client the new regions.
+/// The region shrinks while the scan waits for its read index. A backward scan would then return
+/// half of the keys, and look complete. `EpochNotMatch` tells the client the new regions.
 fn a_read_across_a_split_sees_the_whole_range_or_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut cluster = TestCluster::new(run, &StoreConfig::new(3, 3))?;
     let leader = cluster.settle()?;
