@@ -112,19 +112,27 @@ pub fn check_conf_ver(region: &Region, named: Option<&RegionEpoch>) -> Result<()
 pub fn with_change(region: &Region, change: &ChangePeerRequest) -> Result<Region, Refusal> {
     // BEGIN SOLUTION 3B.conf_apply
     let refuse = |why: String| Err(Refusal::Invalid(why));
+    // The id 0 means "none". No message could reach a voter on store 0, but it would count for the
+    // size of a majority.
     let Some(peer) = change.peer.filter(|peer| peer.id != 0 && peer.store_id != 0) else {
         return refuse("a change of members must name a peer and its store".into());
     };
     let mut after = region.clone();
     let here = after.peers.iter().position(|other| other.store_id == peer.store_id);
+    // Without the id, a command that names an earlier peer on this store would remove or promote
+    // its successor. For a late order this is a second guard, after its old `conf_ver`.
     let same = here.filter(|&at| after.peers[at].id == peer.id);
     match (change.change_type(), here, same) {
         (ConfChangeType::RemoveNode, _, Some(at)) => {
             after.peers.remove(at);
+            // A group without a voter could never commit again, not even the addition of one. This
+            // is a second guard: the leader's node refuses such a change, too.
             if !after.peers.iter().any(|peer| peer.role() == PeerRole::Voter) {
                 return refuse("no voter would be left".into());
             }
         }
+        // A new peer needs a store that has none, because a store keeps one log for each region.
+        // Two members there could not both run.
         (ConfChangeType::AddNode, None, _) => {
             after.peers.push(Peer { role: PeerRole::Voter.into(), ..peer });
         }
@@ -134,6 +142,9 @@ pub fn with_change(region: &Region, change: &ChangePeerRequest) -> Result<Region
         (ConfChangeType::AddNode, _, Some(at)) if after.peers[at].role() == PeerRole::Learner => {
             after.peers[at].role = PeerRole::Voter.into();
         }
+        // A change without an effect must not raise `conf_ver`. The scheduler repeats its order
+        // while a new peer catches up. It would take the rise for someone else's change, and cancel
+        // its plan.
         (kind, ..) => {
             return refuse(format!(
                 "{kind:?} of peer {} on store {}: region {} has {:?}",
@@ -167,12 +178,18 @@ pub fn check_split(region: &Region, splits: &BatchSplitRequest) -> Result<(), Re
     let mut last = &region.start_key;
     for split in &splits.requests {
         let key = &split.split_key;
+        // A key at or before `last` would give a part an empty or reversed range. One beyond the
+        // end would give it keys of the neighbour. An empty end key means that there is no end.
         if key <= last || (!region.end_key.is_empty() && *key >= region.end_key) {
             return Err(region::position_not_in_region(region, key));
         }
+        // Transactional clients decode the ranges in the map, and could not use this region.
         if !is_boundary(key) {
             return refuse("a region must begin at an encoded key".into());
         }
+        // Stores drop all messages for region 0, and two parts with one id would overwrite each
+        // other's records. With too few peer ids, `parts` would leave a peer its id from the old
+        // region.
         if split.new_region_id == 0
             || split.new_region_id == region.id
             || split.new_peer_ids.len() != region.peers.len()
@@ -197,6 +214,8 @@ pub fn check_split(region: &Region, splits: &BatchSplitRequest) -> Result<(), Re
 pub fn parts(region: &Region, splits: &BatchSplitRequest) -> Vec<Region> {
     // BEGIN SOLUTION 3B.split_apply
     let mut epoch = region.region_epoch.unwrap_or_default();
+    // All parts get the new version, also the one that keeps the id. Otherwise a write that follows
+    // the split in the log would pass the check of its epoch, and change a key of another part.
     epoch.version += splits.requests.len() as u64;
     let keys = splits.requests.iter().map(|split| split.split_key.clone());
     let starts = std::iter::once(region.start_key.clone()).chain(keys.clone());
@@ -206,6 +225,8 @@ pub fn parts(region: &Region, splits: &BatchSplitRequest) -> Vec<Region> {
     let mut parts = Vec::new();
     for (place, (start_key, end_key)) in starts.zip(ends).enumerate() {
         let mut part = Region { start_key, end_key, region_epoch: Some(epoch), ..region.clone() };
+        // The part that keeps the id must not use up a request, or the last part would get no new
+        // id.
         if place != derived
             && let Some(request) = requests.next()
         {
@@ -234,13 +255,21 @@ fn execute_split(
         let kind = request.cmd_type();
         return Err(Refusal::Invalid(format!("{kind:?} cannot be executed from a log entry")));
     };
+    // The leader has checked this, but an earlier entry may have added a peer since, for which the
+    // command has no id. (After an earlier split, the old version has refused the entry already.)
     check_split(scope.region, splits)?;
     let regions = parts(scope.region, splits);
     for part in &regions {
         if part.id == scope.region.id {
+            // Without this record, a restart would find the old range, which overlaps the new
+            // regions.
             put_region(scope.batch, part, PeerState::Normal);
+            // At once, and not when the split is durable: the very next entry may be a write for
+            // the old range, and every replica must refuse it.
             *scope.region = part.clone();
         } else {
+            // In the batch that marks this entry as applied. If a crash came between the two, no
+            // region here would own these keys, and the split would not run again.
             put_first(scope.batch, part);
         }
     }
@@ -328,20 +357,33 @@ impl AdminExec for RegionAdmin {
             Refusal::Invalid(format!("cannot decode a change of members: {what}"))
         };
         let change = ConfChange::decode(scope.entry.data.clone()).map_err(|e| broken(&e))?;
+        // Node 0 marks a change as refused, and Raft ignores it. If its command were executed, the
+        // region would have other members than its node. Our own leaders append no such entry.
         if change.node_id == 0 {
             return Err(Refusal::Later("another change of members was under way".into()));
         }
         let command = RaftCmdRequest::decode(change.context.clone()).map_err(|e| broken(&e))?;
         let named = command.header.unwrap_or_default().region_epoch;
+        // A second guard against a late change, which could bring back a destroyed peer. The leader
+        // has checked `conf_ver`, and appends a change only when all earlier ones are applied
+        // (thesis 4.1). Only a change that another node has forwarded skips the leader's check.
         check_conf_ver(scope.region, named.as_ref())?;
         let request = command.admin_request.and_then(|admin| admin.change_peer);
         let request = request.ok_or_else(|| broken(&"it has no command"))?;
+        // After our own removal, a later entry may add a new peer on this store. Executing it would
+        // overwrite the tombstone, and after a crash, that peer would start with our log and our
+        // vote.
         let me = self.own(scope.region)?;
         let after = with_change(scope.region, &request)?;
         match self.own(&after) {
             Ok(_) => put_region(scope.batch, &after, PeerState::Normal),
+            // The power may fail before `destroy` runs. A normal region without a peer here would
+            // then keep the store from starting. And if the tombstone did not name our peer, a vote
+            // request could create that peer again.
             Err(_) => put_region(scope.batch, &remembered(&after, me, None), PeerState::Tombstone),
         }
+        // The next change in the log names the new `conf_ver`, and would be refused for the old
+        // one.
         *scope.region = after.clone();
         let answer = ChangePeerResponse { region: Some(after.clone()) };
         let response =

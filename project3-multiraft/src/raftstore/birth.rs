@@ -65,26 +65,39 @@ impl<N: MembershipNode> MultiStore<N> {
     pub(super) fn admit(&mut self, message: RaftMessage) -> Result<Option<RaftMessage>> {
         // BEGIN SOLUTION 3B.admit
         let (Some(from), Some(to)) = (message.from_peer, message.to_peer) else { return Ok(None) };
+        // A new store may have the address of an old one. It would create that store's peers, and
+        // they would vote without their logs and their earlier votes.
         if to.store_id != self.config.store_id {
             return Ok(None);
         }
+        // This envelope and the next kind contain no Raft message, so a peer would only drop them.
+        // A peer that has missed the entry of its removal would then keep its data and its range.
         if message.is_tombstone {
             self.destroy_if_told(&message);
             return Ok(None);
         }
+        // Before the ids are compared: a removed peer asks the members that it remembers, and needs
+        // an answer even if ours has been replaced since.
         if message.extra_msg.is_some() {
             self.extra(&message);
             return Ok(None);
         }
         if let Some(replica) = self.replicas.get(&message.region_id) {
+            // A late message for an earlier peer must not destroy ours. `Peer::step` would drop it,
+            // too.
             if to.id < replica.me.id {
                 return Ok(None);
             }
+            // Ids grow, and a region has one peer on a store, so ours was removed. While it stays,
+            // the new peer cannot be created, and all messages for that peer are dropped.
             if to.id > replica.me.id {
-                // Our peer was removed, and another one was added in its place.
                 self.destroy(message.region_id, message.region_epoch);
                 return Ok(None);
             }
+            // Thesis 4.2.3: a removed peer campaigns, and its higher term would depose the leader.
+            // Both conditions are needed. A member with an older `conf_ver` is only behind. An
+            // unknown sender with a newer one may be the new leader, without which we would never
+            // catch up.
             let of_old = replica.is_initialised()
                 && !replica.is_member(&from)
                 && conf_ver(&message) < replica.conf_ver();
@@ -93,9 +106,14 @@ impl<N: MembershipNode> MultiStore<N> {
                 self.tell_removed(&region, from);
                 return Ok(None);
             }
+            // A vote request creates a peer without room. If that peer answered its leader, it
+            // would be sent snapshots that the store must drop.
             return Ok((replica.is_initialised() || self.has_room(&message)).then_some(message));
         }
         let dead = self.tombstones.get(&message.region_id);
+        // A peer that was away for long may know only stores with tombstones, so these answer, too.
+        // But a tombstone that has only heard of its `conf_ver` lists no other members. It would
+        // take a member that is behind for a removed one, and make it delete its data.
         if let Some(dead) = dead.filter(|dead| knows_members(dead)) {
             let known = dead.peers.iter().any(|member| member.id == from.id);
             let old = dead.region_epoch.map_or(0, |epoch| epoch.conf_ver) > conf_ver(&message);
@@ -104,6 +122,8 @@ impl<N: MembershipNode> MultiStore<N> {
                 self.tell_removed(&dead, from);
             }
         }
+        // The message that creates a peer must also reach it. After a split it is a vote request,
+        // and the candidate would not ask again for an election timeout.
         Ok(if self.maybe_born(&message)? { Some(message) } else { None })
         // END SOLUTION
     }
@@ -130,9 +150,14 @@ impl<N: MembershipNode> MultiStore<N> {
         // BEGIN SOLUTION 3B.birth
         let Some(to) = message.to_peer else { return Ok(false) };
         let region = message.region_id;
+        // No consensus node can have the id 0, and that error would stop the whole store. Only a
+        // first message names the range that `has_room` needs.
         if to.id == 0 || !is_first_word(message) {
             return Ok(false);
         }
+        // A destroyed peer would return without its vote, and could vote twice in one term (5.2). A
+        // newer peer must wait for the removal, which clears the log by region, and would take the
+        // new peer's vote with it.
         if self.died_here(region, to.id) || self.is_removing_data(region) {
             return Ok(false);
         }
@@ -141,6 +166,8 @@ impl<N: MembershipNode> MultiStore<N> {
         }
         self.create_uninitialized(region, to)?;
         if let Some(replica) = self.replicas.get_mut(&region) {
+            // Until the next first message, the range would otherwise count as all keys, and any
+            // other region here would block the leader's appends.
             replica.remember_range(message);
         }
         Ok(true)
@@ -167,25 +194,35 @@ impl<N: MembershipNode> MultiStore<N> {
         let (start, end) = match self.replicas.get_mut(&region) {
             Some(replica) if replica.is_initialised() => return true,
             Some(replica) => {
+                // The region may be split while this peer waits, and its old range would then
+                // overlap the other half for good. Other messages name no range, which would read
+                // as all keys.
                 if is_first_word(message) {
                     replica.remember_range(message);
                 }
                 replica.remembered_range()
             }
             None => {
+                // Before the exception for votes, or vote requests for invented regions could fill
+                // the store's memory.
                 if self.is_crowded(message) {
                     return false;
                 }
                 (message.start_key.to_vec(), message.end_key.to_vec())
             }
         };
+        // Right after a split, the parent still covers this range on each store that is behind. The
+        // candidate may need these votes, and a vote touches no keys.
         if asks_for_vote(message) {
             return true;
         }
         let there = self.map.overlapping(&start, &end, region);
         for other in &there {
+            // Any of them may have been removed. A voter finds that out when it campaigns, but a
+            // learner never campaigns, and would block the range for `stale_ticks`.
             self.suspect(*other);
         }
+        // Without room, a response would make the leader build and send a snapshot in vain.
         there.is_empty()
         // END SOLUTION
     }

@@ -100,10 +100,14 @@ impl<N: MembershipNode> MultiStore<N> {
         let admin = write.request.admin_request.as_ref();
         let request = admin.and_then(|admin| admin.change_peer).unwrap_or_default();
         let change = admin::conf_change(&write.request, &request);
+        // A refused change has no entry. If its client waited for the last index, it would get the
+        // result of another command.
         if let Err(error) = replica.peer.node_mut().propose_conf_change(&change) {
             return Some((refusal_of(error), write));
         }
         let status = replica.peer.status();
+        // Earlier writes may be uncommitted, so only the last index is certain to be this entry.
+        // The term tells it from an entry that another leader may put in its place.
         replica.peer.expect((status.last_index, status.term), write.callback, write.deadline);
         None
         // END SOLUTION
@@ -121,8 +125,15 @@ impl<N: MembershipNode> MultiStore<N> {
         let own = region.peers.iter().any(|peer| peer.store_id == self.config.store_id);
         let Some(replica) = self.replicas.get_mut(&id) else { return };
         tracing::info!(region = id, epoch = ?region.region_epoch, "members changed");
+        // The scheduler orders the next step of a plan only after a report. Otherwise each step
+        // would wait for the regular one.
         replica.make_heartbeat_due();
+        // `EpochNotMatch` takes regions from the map, and would send clients to removed peers. This
+        // comes before `destroy`, or it would put back a range that no peer owns.
         self.map.enter(region);
+        // The leader no longer sends to this peer, and `destroy_if_told` ignores a `conf_ver` that
+        // the peer already has. So it would keep its data and block its range, at least until the
+        // next change.
         if !own {
             self.destroy(id, None);
         }
@@ -146,20 +157,28 @@ impl<N: MembershipNode> MultiStore<N> {
         let Some(replica) = self.replicas.get_mut(&old) else { return Ok(()) };
         let leads = replica.leads();
         let share = replica.size / regions.len().max(1) as u64;
+        // If each part kept the whole size, the scheduler would count the data several times. This
+        // also ends the prepared split, which would hold up the next one until its timeout.
         replica.restart_growth(share);
         replica.make_heartbeat_due();
         if let Some(kept) = regions.iter().find(|region| region.id == old) {
+            // With its old range in the map, this region would keep out the snapshots of the new
+            // ones.
             self.map.enter(kept.clone());
         }
         for region in regions.iter().filter(|region| region.id != old) {
             tracing::info!(from = old, region = region.id, "split");
             if !self.born(region, share)? {
+                // Only this part has no peer here. The later parts still need theirs.
                 continue;
             }
+            // 5.2: if every store campaigned at once, each would vote for itself, and the region
+            // would wait for an election timeout, just as if none did.
             if leads {
                 self.campaign(region.id)?;
             }
         }
+        // One report is enough. Those of the followers would say the same, only later.
         if leads {
             self.send_split_report(regions);
         }
@@ -185,24 +204,35 @@ impl<N: MembershipNode> MultiStore<N> {
         // BEGIN SOLUTION 3B.split_ready
         let own = |peer: &&proto::metapb::Peer| peer.store_id == self.config.store_id;
         let Some(me) = region.peers.iter().find(own).copied() else { return Ok(false) };
+        // Messages can create and remove this peer before a slow store applies the split. If the
+        // split brought it back without its vote, it could vote twice in one term.
         if self.was_removed_before_split(region.id, me.id) {
             return Ok(self.discard_split_data(region, me.id));
         }
+        // 5.2: one vote per term. The uninitialized peer is the same member, so with a fresh state,
+        // that member could vote again and give a term two leaders. After a restart, no such peer
+        // runs, and only the log has its vote.
         let promised = match self.replicas.get(&region.id) {
             Some(old) => *old.peer.node().storage().raft_state(),
             None => self.log.state(region.id)?.unwrap_or_default(),
         };
+        // The old peer's response may still wait for the disk, and is lost when that peer is
+        // closed. A candidate that needs this vote would wait for an election timeout.
         let asked = self.replicas.get_mut(&region.id).and_then(Replica::take_vote_request);
         let promised: HardState = promised.hard_state.unwrap_or_default();
         let storage = peer_storage::create_from_split(self.log.clone(), region.clone(), promised);
         self.log_first_state(region.id, *storage.raft_state());
         // The old peer has synced its own vote. This sync only saves a restart the repair.
         self.sync_requested_log();
+        // This removes whichever peer the region has, and its entry in the map. So it must come
+        // before the new peer starts.
         self.close_peer(region.id);
         let node = self.node(me.id, INIT_INDEX, storage)?;
         let replica = self.start_split_peer(node, me, region);
         replica.restart_growth(size);
         replica.repeat_vote_request(asked);
+        // `gate` looks at the map, and would otherwise let another region's snapshot overwrite
+        // these keys.
         self.map.enter(region.clone());
         Ok(true)
         // END SOLUTION

@@ -38,16 +38,26 @@ impl<N: MembershipNode> MultiStore<N> {
     pub(super) fn destroy(&mut self, region: u64, told: Option<RegionEpoch>) {
         // BEGIN SOLUTION 3B.destroy
         let Some(replica) = self.replicas.get_mut(&region) else { return };
+        // An installation ends by writing the region as normal, so a restart would bring the peer
+        // back. And until a split is durable, the peer's range includes the new regions, whose data
+        // would be deleted with it.
         if replica.peer.is_installing() || replica.has_pending_change() {
             return replica.postpone_destroy();
         }
         let dead = replica.region().clone();
         let tombstone = remembered(&dead, replica.me, told);
         tracing::info!(region, peer = replica.me.id, epoch = ?tombstone.region_epoch, "destroyed");
+        // This also answers the waiting requests, and frees the range for other regions.
         self.close_peer(region);
         self.stage_tombstone(tombstone);
+        // R3: the tombstone is durable before the log goes. Otherwise a crash could leave a living
+        // peer without a log. The store would refuse to start, or, if the peer has applied nothing
+        // yet, start it without its vote.
         self.sync_next_commit();
         self.log_after_commit(LogOp::Clear { region });
+        // The apply state, which marks an unfinished removal, goes with the data. If a crash then
+        // brought the log back, nothing would clear it, and the next peer would inherit its term
+        // and vote.
         self.sync_requested_log();
         self.remove_data_after_log(dead);
         // END SOLUTION

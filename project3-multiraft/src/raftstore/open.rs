@@ -143,9 +143,14 @@ impl<N: MembershipNode> MultiStore<N> {
     ) -> Result<()> {
         // BEGIN SOLUTION 3B.restart
         if dead {
-            // The apply state is removed with the last of the data.
+            // The apply state is removed with the last of the data. Without it, the removal is
+            // finished, and clearing the range again could delete the keys of a region that has
+            // moved in since.
             return if applied.is_some() { self.finish_destroying(kv, region) } else { Ok(()) };
         }
+        // A split writes the data's file first, so a crash can leave its new region without a raft
+        // state, and the store would not start. A region that has applied more has lost its log. No
+        // repair can bring that back, and `open_peer` reports it.
         let new = applied.is_some_and(|state| state.applied_index == INIT_INDEX);
         if new { self.first_raft_state(region, known) } else { Ok(()) }
         // END SOLUTION

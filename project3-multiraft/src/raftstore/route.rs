@@ -122,12 +122,18 @@ impl<N: MembershipNode> MultiStore<N> {
             return Some((region::region_not_found(header.region_id), write));
         };
         if header.region_epoch.is_none() {
-            // Binds the request to the range that it was checked against.
+            // A split may come before this entry in the log. Replicas can only compare an epoch
+            // that is in the entry, so without one, the region would write a key that it has given
+            // away.
             header.region_epoch = replica.region().region_epoch;
         }
         let header = *header;
         if let Some(admin) = &write.request.admin_request {
             let kind = admin.cmd_type();
+            // `change_members` and `hand_over` bypass the checks of `Peer::propose`. Without
+            // `check`, a follower would forward a change, and wait for the result of some other
+            // entry. Without `check_at`, each order that the scheduler repeats for a new peer would
+            // cost an entry on all members, only to be refused there.
             let checked = replica
                 .peer
                 .check(&header)
@@ -136,6 +142,8 @@ impl<N: MembershipNode> MultiStore<N> {
                 return Some((why, write));
             }
             match kind {
+                // Thesis 4.1: Raft allows one change at a time, and recognizes a change by the type
+                // of its entry.
                 AdminCmdType::ChangePeer => return self.change_members(header, write),
                 AdminCmdType::TransferLeader => return self.hand_over(header, write),
                 _ => {}

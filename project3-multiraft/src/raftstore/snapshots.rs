@@ -41,7 +41,12 @@ impl<N: MembershipNode> MultiStore<N> {
     /// The store's module lists [the actions](super#actions).
     fn gate(&mut self, region: &Region, _: &SnapshotMetadata) -> Admission {
         // BEGIN SOLUTION 3B.gate
+        // `has_room` has checked the range of the latest first message. But a snapshot from before
+        // a split is wider than that, and would overwrite the keys of the other half. The region's
+        // own entry does not count, or a peer with data could never get a snapshot.
         let there = self.map.overlapping(&region.start_key, &region.end_key, region.id);
+        // A region enters the map only when its installation ends. Until then, only its claim keeps
+        // a second snapshot from writing to the same keys.
         let claimed = self.is_claimed_by_another(region);
         if there.is_empty() && !claimed { Admission::Now } else { Admission::Later }
         // END SOLUTION
@@ -202,6 +207,8 @@ impl<N: MembershipNode> MultiStore<N> {
         let Some((install, before, then)) = replica.take_installation() else { return };
         let Some((metadata, data)) = label(&install.snapshot) else { return };
         let (index, term) = (metadata.index, metadata.term);
+        // Later entries write this state to the disk again. Without the truncated entry, a restart
+        // would look for entries that this log never had.
         let apply_state = RaftApplyState {
             applied_index: index,
             truncated_state: Some(RaftTruncatedState { index, term }),
@@ -210,12 +217,22 @@ impl<N: MembershipNode> MultiStore<N> {
         };
         let region = data.region.unwrap_or_default();
         tracing::info!(region = id, index, term, "snapshot installed");
+        // The snapshot may skip splits and changes of members. With the old region, this replica
+        // would refuse entries for their epoch that the others execute.
         replica.apply.reset(region.clone(), apply_state);
         let doomed = replica.is_destroy_postponed();
+        // A claim does not shrink with its region. After a split, it would keep out the snapshots
+        // of the new half.
         self.end_claim(id);
+        // The map takes over from the claim, or another region's snapshot could overwrite these
+        // keys.
         self.map.enter(region.clone());
         self.resume_peer(id, index, then);
+        // After `enter`, because a sweep spares every range in the map, and the old entry covers
+        // the lost keys. Also for a doomed peer, because `destroy` clears only the new range.
         self.sweep_around(&before, &region);
+        // After `resume_peer`: until then the peer counts as installing, and `destroy` would
+        // postpone the removal again.
         if doomed {
             self.destroy(id, None);
         }

@@ -42,6 +42,8 @@ pub fn measure(kv: &Engine, region: &Region, split_bytes: u64) -> Result<Measure
 fn middle(kv: &Engine, region: &Region) -> Result<Option<Vec<u8>>> {
     // BEGIN SOLUTION 3B.split_size
     let mut heaviest = (0, None);
+    // A region of small transactional values has nothing in the default column family. A search of
+    // that family alone would never split it.
     for cf in DATA_CFS {
         for span in data_spans(region) {
             let weight = weigh(kv, cf, &span, |_, _| true)?;
@@ -51,6 +53,8 @@ fn middle(kv: &Engine, region: &Region) -> Result<Option<Vec<u8>>> {
         }
     }
     let (weight, Some((cf, span))) = heaviest else { return Ok(None) };
+    // `ask_for_split` ignores a key at the region's edge. Each measurement would find that key
+    // again, and the region would never be split.
     let inside = |key: &[u8]| {
         key > &region.start_key[..] && (region.end_key.is_empty() || key < &region.end_key[..])
     };
@@ -61,6 +65,8 @@ fn middle(kv: &Engine, region: &Region) -> Result<Option<Vec<u8>>> {
         if boundary.is_some() {
             middle = boundary;
         }
+        // Go on beyond the middle until there is a boundary: the first key may hold most of the
+        // bytes, and have the region's start as its boundary.
         passed * 2 < weight || middle.is_none()
     })?;
     Ok(middle)

@@ -37,6 +37,9 @@ pub fn balance_region(board: &Board<'_>) -> Option<Proposal> {
             return None;
         }
         let Some(regions) = board.regions.on_store(source) else { continue };
+        // The first condition only saves the search for a target. A region with the wrong number of
+        // peers needs the checker, which skips it during a move. A region that is not movable may
+        // have a silent peer, or an operator that would refuse this one.
         let fit = |region: &&RegionInfo| {
             score - lowest > 2 * board.weight(region)
                 && region.region.peers.len() == board.config.max_replicas
@@ -44,10 +47,18 @@ pub fn balance_region(board: &Board<'_>) -> Option<Proposal> {
         };
         let pending = board.shuffled(&regions.pending);
         let healthy = board.shuffled(&regions.followers).chain(board.shuffled(&regions.leaders));
+        // With a pending peer, a group of three has no voter to spare. During the move of a healthy
+        // peer, it would need the new one for its majority, too.
         let healthy = healthy.filter(|region| region.pending.is_empty());
         for region in pending.chain(healthy).filter(fit) {
+            // The emptiest store may have a peer of this region. That plan would be cancelled at
+            // once, and proposed again.
             let target = targets.iter().find(|&&store| region.peer_on(store).is_none());
+            // Go on with the next region, or one region without a target would stop all balancing.
             let Some(&target) = target else { continue };
+            // This target may be fuller than the emptiest store. A move narrows the gap by twice
+            // the weight. With less of a margin, a small change of the sizes could move the region
+            // back.
             if score - board.score(target) > 2 * board.weight(region) {
                 return Some(Proposal {
                     region: region.id(),

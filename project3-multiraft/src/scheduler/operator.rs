@@ -75,24 +75,38 @@ impl Operator {
     ///   while its new peer is catching up.
     pub fn advance(&mut self, region: &RegionInfo, now: Millis, timeout: Millis) -> Next {
         // BEGIN SOLUTION 3C.operator
+        // One report may show several steps as done. The search never goes back: a promoted peer
+        // may be pending again, and at the first step, the plan would take its own promotion for
+        // someone else's change.
         while self.steps.get(self.at).is_some_and(|step| step.is_done(region)) {
             self.at += 1;
         }
+        // Before the timeout, so that a plan whose last report is late does not count as failed.
         let Some(step) = self.steps.get(self.at) else {
             return Next::End(Status::Success, "done");
         };
+        // A learner on a living store may never catch up, and its operator would block the region
+        // for good. This counts from `started`, because each repeated order renews `ordered`.
         if now.saturating_sub(self.started) > timeout {
             return Next::End(Status::Timeout, "the timeout has passed");
         }
+        // The current step counts, because a new learner raises `conf_ver` while it is still
+        // pending. Otherwise each move would cancel itself. Later steps were not ordered yet, so
+        // they explain nothing.
         let own =
             self.steps[..=self.at].iter().filter(|step| step.has_changed_peers(region)).count();
         let changes = region.epoch().conf_ver.saturating_sub(self.epoch.conf_ver);
+        // If someone else has removed a voter, this plan's removal would leave too few. The leader
+        // would not refuse it, because each order names the latest epoch.
         if changes > own as u64 {
             return Next::End(Status::Cancel, "someone else has changed the peers");
         }
+        // An impossible step would be repeated until the timeout. And a leader that was elected
+        // since the plan was made would be removed without a transfer.
         if let Some(why) = step.obstacle(region) {
             return Next::End(Status::Cancel, why);
         }
+        // Otherwise the order would soon count as overdue at every tick.
         self.ordered = now;
         Next::Order(Box::new(step.order(region)))
         // END SOLUTION

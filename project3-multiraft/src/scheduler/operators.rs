@@ -79,12 +79,18 @@ impl Operators {
         now: Millis,
     ) -> Result<(), &'static str> {
         // BEGIN SOLUTION 3C.admit
+        // An empty plan could replace a running one, and would then end at once.
         if operator.steps.is_empty() {
             return Err("the region is already as requested");
         }
+        // Orders go to the leader's store, so without a leader they would reach nobody. The epoch
+        // is a second guard: `propose` makes the plan from this very region.
         if operator.epoch != region.epoch() || region.leader.is_none() {
             return Err("the region has changed, or its leader is unknown: try again");
         }
+        // Two plans would change the peers under each other. One of the same kind must not replace
+        // the first either: a proposal that comes at each tick would start again and again, and use
+        // up its stores' budgets.
         if self.get(region.id()).is_some_and(|other| other.kind >= operator.kind) {
             return Err("the region has an operator that is at least as urgent: try again later");
         }
@@ -93,6 +99,8 @@ impl Operators {
         let room = |store: &u64, of: fn(&StoreInfo) -> &super::budget::Budget| {
             stores.get(store).is_none_or(|info| of(info).has_one(now, limit))
         };
+        // All budgets are checked before any is charged, or a store would pay for a move that never
+        // starts.
         if !added.iter().all(|store| room(store, |info| &info.adding))
             || !removed.iter().all(|store| room(store, |info| &info.removing))
         {
@@ -104,6 +112,8 @@ impl Operators {
         for store in &removed {
             stores.entry(*store).and_modify(|info| info.removing.take(now, limit));
         }
+        // Only now, when nothing can refuse the new operator. Otherwise a refused plan would stop a
+        // move halfway.
         self.end(region.id(), Status::Replace, "a more urgent operator has replaced it", now);
         self.running.insert(region.id(), operator);
         Ok(())

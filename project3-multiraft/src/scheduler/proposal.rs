@@ -100,17 +100,28 @@ impl Proposal {
             match *change {
                 Change::Add { to } | Change::Move { to, .. } => {
                     let peer = ids();
+                    // Thesis 4.2.1: a voter without data can raise the majority, but cannot help to
+                    // reach it. One failure during its snapshot would stop a group of three.
                     steps.push(Step::AddLearner { store: to, peer });
                     steps.push(Step::PromoteLearner { store: to, peer });
                     if let Change::Move { from, .. } = *change {
+                        // The operator is cancelled rather than remove a leader, whose clients
+                        // would wait for an election. Only a voter can take over (thesis 3.10), so
+                        // this follows the promotion.
                         if leader == from {
                             steps.push(Step::TransferLeader { to });
+                            // A later change of this proposal must know who leads by then, or it
+                            // could remove the leader without a transfer.
                             leader = to;
                         }
+                        // Last, or a group of three would have two voters meanwhile, and one
+                        // failure would stop it.
                         steps.push(Step::RemovePeer { store: from });
                     }
                 }
                 Change::Remove { from } => {
+                    // A transfer to a learner, or to a peer that is down or pending, would cancel
+                    // the operator, and the next plan would choose the same peer.
                     let heir = region.heirs().find(|&store| store != from);
                     if let Some(to) = heir.filter(|_| leader == from) {
                         steps.push(Step::TransferLeader { to });
@@ -119,6 +130,8 @@ impl Proposal {
                     steps.push(Step::RemovePeer { store: from });
                 }
                 Change::Promote { store } => {
+                    // The learner keeps its id. With a new one, the operator would not find it, and
+                    // be cancelled.
                     let learner = region.peer_on(store).filter(|peer| !is_voter(peer));
                     steps.extend(learner.map(|peer| Step::PromoteLearner { store, peer: peer.id }));
                 }

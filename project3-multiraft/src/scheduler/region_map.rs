@@ -82,6 +82,8 @@ impl RegionMap {
         // BEGIN SOLUTION 3C.region_map
         let (_, id) =
             self.by_start.range::<[u8], _>((Bound::Unbounded, Bound::Included(key))).next_back()?;
+        // In a hole, this region ends before the key. Its leader would refuse the client, which
+        // would ask again and get the same answer.
         self.by_id.get(id).filter(|info| info.contains(key))
         // END SOLUTION
     }
@@ -93,6 +95,7 @@ impl RegionMap {
         // BEGIN SOLUTION 3C.region_map
         let start = &self.find(key)?.region.start_key;
         let (_, id) = self.by_start.range::<Bytes, _>(..start).next_back()?;
+        // Across a hole, a client that scans backwards would skip the keys in between.
         self.by_id.get(id).filter(|info| info.region.end_key == start)
         // END SOLUTION
     }
@@ -101,6 +104,8 @@ impl RegionMap {
     /// upper bound. The first region may begin before `start`.
     pub fn scan(&self, start: &[u8], end: &[u8]) -> Vec<&RegionInfo> {
         // BEGIN SOLUTION 3C.region_map
+        // The region that contains `start` may begin before it. If the scan missed that region, so
+        // would `overlaps`, and two regions would keep the same keys.
         let first = self.find(start).map_or(start, |info| &info.region.start_key);
         self.by_start
             .range::<[u8], _>((Bound::Included(first), Bound::Unbounded))
@@ -123,6 +128,9 @@ impl RegionMap {
     pub fn put(&mut self, info: RegionInfo) -> Vec<u64> {
         // BEGIN SOLUTION 3C.region_map
         let replaced: Vec<u64> = self.overlaps(&info).iter().map(|old| old.id()).collect();
+        // The region's own old entry goes, too. Otherwise its old start key would still find it,
+        // and its stores would count it twice. All go before the insertion, because one may have
+        // the new start key, and would take that out of `by_start`.
         for id in replaced.iter().copied().chain([info.id()]) {
             self.remove(id);
         }

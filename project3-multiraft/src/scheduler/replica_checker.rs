@@ -28,27 +28,43 @@ pub fn check_replicas(board: &Board<'_>, region: &RegionInfo) -> Option<Proposal
     let peers = &region.region.peers;
     let wanted = board.config.max_replicas;
     let voters = peers.iter().filter(|peer| is_voter(peer)).count();
+    // A store can have only one peer of a region. A plan for a second one would be cancelled, and
+    // proposed again.
     let target = || board.targets().into_iter().find(|&store| region.peer_on(store).is_none());
 
+    // The learner comes first, because the rules below take every peer for a voter. They would also
+    // send a new snapshot, although this learner may have the data already.
     if let Some(learner) = peers.iter().find(|peer| !is_voter(peer)) {
         let store = learner.store_id;
+        // A learner on a lost store never catches up, so waiting for it would block all repairs.
         if voters >= wanted || board.is_lost(store) {
             return propose("remove-orphan-learner", Change::Remove { from: store });
         }
+        // Thesis 4.2.1: a voter that is behind or silent can raise the majority, but cannot help to
+        // reach it.
         let caught_up = !region.is_pending(learner.id) && !region.is_down(learner.id);
         return caught_up.then(|| propose("promote-learner", Change::Promote { store })).flatten();
     }
+    // Before the choice among too many voters, which could give up a working copy and keep this
+    // one.
     if let Some(lost) = peers.iter().find(|peer| board.is_lost(peer.store_id)) {
         let from = lost.store_id;
+        // A replacement would cost a snapshot, and leave one voter too many again.
         if voters > wanted {
             return propose("remove-extra-replica", Change::Remove { from });
         }
+        // Without a target, the peer stays. Removing it gains no copy, and if its store comes back,
+        // the data there would be worthless.
         return propose("replace-down-replica", Change::Move { from, to: target()? });
     }
+    // Before a leaving store is emptied: that store still has its copy, but this one is missing
+    // now.
     if voters < wanted {
         return propose("make-up-replica", Change::Add { to: target()? });
     }
     if voters > wanted {
+        // A peer on a leaving store must go anyway, so removing another one would cost a snapshot
+        // later. A sick peer helps no majority now, and removing the leader needs a transfer.
         let worst = peers.iter().max_by_key(|peer| {
             let sick = region.is_down(peer.id) || region.is_pending(peer.id);
             let leads = region.leader_store() == peer.store_id;

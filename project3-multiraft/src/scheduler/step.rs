@@ -60,11 +60,14 @@ impl Step {
     pub fn is_done(&self, region: &RegionInfo) -> bool {
         // BEGIN SOLUTION 3C.steps
         match *self {
+            // Thesis 4.2.1: a report lists a learner long before it has its snapshot, and promoting
+            // it then would add a voter without data. A peer with another id is someone else's.
             Step::AddLearner { store, peer } => {
                 region.peer_on(store).is_some_and(|p| p.id == peer) && !region.is_pending(peer)
             }
             Step::AddPeer { store, peer } | Step::PromoteLearner { store, peer } => {
                 let there = region.peer_on(store).is_some_and(|p| p.id == peer && is_voter(p));
+                // The next step may remove a voter, which a peer without data cannot replace.
                 there && !region.is_pending(peer)
             }
             Step::TransferLeader { to } => region.leader_store() == to,
@@ -144,6 +147,8 @@ impl Step {
                 change(peer, ConfChangeType::AddNode)
             }
             Step::RemovePeer { store } => {
+                // The step knows only the store, but the leader refuses a removal without the
+                // peer's id.
                 let peer = region.peer_on(store).copied().unwrap_or_default();
                 change(peer, ConfChangeType::RemoveNode)
             }

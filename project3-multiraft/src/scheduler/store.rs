@@ -86,7 +86,12 @@ impl StoreInfo {
     /// and need not have reported at all.
     pub fn is_target(&self, now: Millis, config: &Config) -> bool {
         // BEGIN SOLUTION 3C.places
+        // A store without a report is not busy, or no store would be a target after the scheduler's
+        // restart until it had reported.
         let busy = self.stats.as_ref().is_some_and(|stats| stats.is_busy);
+        // A leaving store would have to give the peer away again, and on a silent one, the plan
+        // would only wait. `Operators::add` checks the budget, too. But without this check, the
+        // emptiest store would be chosen and refused again and again, while others have room.
         self.store.state() == StoreState::Up
             && self.health(now, config) == Health::Alive
             && !busy
@@ -99,6 +104,9 @@ impl StoreInfo {
     /// lose a peer.
     pub fn is_source(&self, now: Millis, config: &Config) -> bool {
         // BEGIN SOLUTION 3C.places
+        // A silent store may only be restarting, and the checker empties a leaving one. Without the
+        // budget, the fullest store's move would be refused at each tick, which ends that tick's
+        // balancing for all other stores.
         self.store.state() == StoreState::Up
             && self.health(now, config) == Health::Alive
             && self.removing.has_one(now, config.store_limit)

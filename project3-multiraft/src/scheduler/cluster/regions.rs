@@ -72,20 +72,32 @@ impl Cluster {
         let known = self.regions.get(info.id());
         if let Some(known) = known {
             let (new, old) = (info.epoch(), known.epoch());
+            // An election does not change the epoch, so only the term shows a deposed leader, to
+            // which clients would be sent. A newer epoch wins in any term, because it was
+            // committed.
             let deposed = new == old && info.term < known.term;
+            // A late report would bring back removed peers or an old range. But one with the same
+            // numbers must pass, or no plan would ever learn that its new peer has caught up.
             if is_older(new, old) || deposed {
                 return stale(known);
             }
         }
+        // A report from before a split may have an id that the map has dropped, and would undo the
+        // split here. Only `version` can be compared: each group changes its peers and its term
+        // alone.
         for other in self.regions.overlaps(&info) {
             if info.epoch().version < other.epoch().version {
                 return stale(other);
             }
         }
+        // Most reports repeat the region, and writing each would keep the disk of an idle cluster
+        // busy.
         if known.is_none_or(|known| known.region != info.region) {
             self.outbox.remember(saved::region_key(info.id()), info.region.encode_to_vec());
         }
         for replaced in self.regions.put(info) {
+            // A restart loads the saved regions without comparing their versions, so an old one
+            // could replace a newer one until its leader reports again.
             self.outbox.forget(saved::region_key(replaced));
         }
         Ok(())

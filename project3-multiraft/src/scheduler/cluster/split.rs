@@ -45,10 +45,13 @@ impl Cluster {
     fn split_ids(&mut self, region: &Region, count: u32) -> Result<Vec<SplitId>, Error> {
         // BEGIN SOLUTION 3C.split
         let known = self.regions.get(region.id).ok_or_else(|| no_region(region.id))?;
+        // This only saves ids, because the replicas would refuse the split. A newer epoch must
+        // pass: its report may still be on the way.
         if is_older(region.region_epoch.unwrap_or_default(), known.epoch()) {
             let text = format!("stale: {} is known, not {}", named(&known.region), named(region));
             return Err(refusal(ErrorType::InvalidValue, text));
         }
+        // Without a limit, one request could use up the scheduler's memory.
         if !(1..=MAX_SPLIT).contains(&count) {
             let text = format!("cannot split into {count} new regions: ask for 1 to {MAX_SPLIT}");
             return Err(refusal(ErrorType::InvalidValue, text));
@@ -56,6 +59,8 @@ impl Cluster {
         let mut id = || self.ids.next(&mut self.outbox);
         let ids = (0..count).map(|_| SplitId {
             new_region_id: id(),
+            // The request's peers count, because the map may lack the latest change of members. The
+            // leader refuses a split with the wrong number of ids.
             new_peer_ids: region.peers.iter().map(|_| id()).collect(),
         });
         Ok(ids.collect())

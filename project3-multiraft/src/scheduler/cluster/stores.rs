@@ -118,6 +118,9 @@ impl Cluster {
             match self.tso.next(wall, count) {
                 Answer::Send(timestamp) => return Ok(timestamp),
                 Answer::SaveFirst(bound) => {
+                    // Without the bound, a restart with a clock that was set back could repeat
+                    // timestamps that no store has reported. `saved` may follow at once, because
+                    // `save` holds the answer back until the write is on the disk.
                     self.outbox.save(saved::TSO_BOUND.to_vec(), saved::number(bound));
                     self.tso.saved(bound);
                 }
@@ -219,12 +222,15 @@ impl Cluster {
     fn announce(&mut self, store: metapb::Store, now: Millis) -> Result<(), Error> {
         // BEGIN SOLUTION 3C.announce
         let mut store = store;
+        // The id 0 means "no store", and leaders refuse to add a peer there.
         if store.id == 0 {
             return Err(refusal(
                 ErrorType::InvalidValue,
                 "a store needs an id from AllocID".into(),
             ));
         }
+        // Messages for two stores with one address would all reach one of them. But a store repeats
+        // its own address at each start, and a new store may take over the machine of a tombstone.
         let twin = |other: &&StoreInfo| {
             !other.is_tombstone() && other.id() != store.id && other.store.address == store.address
         };
@@ -232,15 +238,24 @@ impl Cluster {
             let text = format!("store {} already has the address {}", other.id(), store.address);
             return Err(refusal(ErrorType::DuplicatedEntry, text));
         }
+        // Its peers have been replaced, so it must not start with its old copies. Its heartbeats
+        // are refused, too.
         if self.stores.get(&store.id).is_some_and(StoreInfo::is_tombstone) {
             return Err(tombstone(store.id));
         }
+        // A store that is being emptied announces itself as `Up`, and would be filled again. The
+        // state is set before the save, or the same would happen after the scheduler's next
+        // restart.
         let state = self.stores.get(&store.id).map_or(StoreState::Up, |known| known.store.state());
         store.set_state(state);
         self.outbox.save(saved::store_key(store.id), store.encode_to_vec());
+        // A known store keeps its budgets, or each of its restarts would allow a new burst of
+        // snapshots.
         let info =
             self.stores.entry(store.id).or_insert_with(|| StoreInfo::new(store.clone(), now));
         info.store = store;
+        // Otherwise a store that has come back would count as lost until its first heartbeat, and
+        // the checker would go on replacing its peers.
         info.heard = now;
         Ok(())
         // END SOLUTION
