@@ -23,6 +23,9 @@ pub(crate) enum Step {
         replaced: usize,
         commits: bool,
     },
+    /// A new leader replaces the entries of this node's term with as many of the term before them, as
+    /// in the paper's figure 8. One entry of its own follows.
+    AppendsOlder,
     /// A leader commits the whole log with an empty append.
     Commits,
     Heartbeat,

@@ -117,6 +117,7 @@ impl<'t, 'w, 'a, 'c> Trial<'t, 'w, 'a, 'c> {
             Step::ConfirmsOldest if unanswered > 0 => self.confirm(self.answered),
             Step::ConfirmsNewest if unanswered > 0 => self.confirm(self.questions.len() - 1),
             Step::Appends { replaced, commits } => self.append(replaced, true, commits),
+            Step::AppendsOlder => self.append_older(),
             Step::Commits => self.append(0, false, true),
             Step::Heartbeat => {
                 let leader = self.follow();
@@ -221,6 +222,22 @@ impl<'t, 'w, 'a, 'c> Trial<'t, 'w, 'a, 'c> {
         self.promise(MessageType::MsgAppendResponse, last);
         let entries = new.iter().map(|&(index, term)| mark(index, term)).collect();
         self.send(append(leader, term, base, entries, commit))
+    }
+
+    fn append_older(&mut self) -> Outcome {
+        let node = &self.history.node;
+        let kept = node.log.partition_point(|&(_, term)| term < node.term);
+        let (base, last) = (node.log[kept - 1], node.last().0);
+        self.enter_term(Role::Follows(2));
+        self.history.has_replaced = true;
+        let leader = self.follow();
+        let node = &mut self.history.node;
+        let older = (base.0 + 1..=last).map(|index| (index, base.1));
+        node.log.splice(kept.., older.chain([(last + 1, node.term)]));
+        let entries = node.log[kept..].iter().map(|&(index, term)| mark(index, term)).collect();
+        let term = node.term;
+        self.promise(MessageType::MsgAppendResponse, last + 1);
+        self.send(append(leader, term, base, entries, INIT.0))
     }
 
     fn vote(&mut self) -> Outcome {

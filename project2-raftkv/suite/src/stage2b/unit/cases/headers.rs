@@ -92,10 +92,9 @@ fn headers(term: u64) -> Vec<Header> {
 fn show_refusal(refused: Option<&Refused>) -> String {
     let Some(refused) = refused else { return "the request is accepted".into() };
     let error = region_error(refused);
-    let leader = error.not_leader.map(|error| error.leader);
-    let detail = match leader {
-        Some(Some(leader)) => format!(", which names peer {}", leader.id),
-        Some(None) => ", which names no leader".into(),
+    let detail = match error.not_leader.map(|error| (error.region_id, error.leader)) {
+        Some((id, Some(leader))) => format!(" for r{id}, which names peer {}", leader.id),
+        Some((id, None)) => format!(" for r{id}, which names no leader"),
         None => String::new(),
     };
     format!("the request gets {}{detail}", kind(refused))
@@ -106,6 +105,8 @@ struct Checked {
     /// The first refusal that applies, and the peer's certain leader.
     applies: Option<&'static str>,
     leader: Option<u64>,
+    /// The region in the header.
+    region: u64,
     refused: Option<Refused>,
 }
 
@@ -116,7 +117,7 @@ impl Checked {
     }
 }
 
-const CHECKS: [Check<Checked>; 7] = [
+const CHECKS: [Check<Checked>; 8] = [
     Check::new(
         "2B.check",
         "Checks whether this peer can serve a request with this header.",
@@ -139,6 +140,11 @@ const CHECKS: [Check<Checked>; 7] = [
         "If several apply, it is the first: ... 3. `NotLeader`: this peer does not lead.",
         |call| call.gets("NotLeader"),
     ),
+    Check::new("2B.check", "The refusal tells the client what to look up again.", |call| {
+        let error = region_error(call.refused.as_ref()?);
+        let unknown = error.region_not_found.map(|error| error.region_id);
+        Some(error.not_leader.map(|error| error.region_id).or(unknown)? == call.region)
+    }),
     Check::new("2B.check", "The error names the `Peer::certain_leader`, if any.", |call| {
         let named = region_error(call.refused.as_ref()?).not_leader?.leader;
         Some(named.map(|peer| peer.id) == call.leader)
@@ -171,9 +177,9 @@ fn every_small_header_is_checked(run: &mut Tester<'_>) -> Outcome {
             for header in headers(role.term) {
                 count += 1;
                 bench.begin_case(&state);
-                let applies = role.refusal(&header);
+                let (applies, region) = (role.refusal(&header), header.region);
                 let refused = bench.taken(read(1, header))?.err();
-                let call = Checked { applies, leader: role.leader, refused };
+                let call = Checked { applies, leader: role.leader, region, refused };
                 checks.judge(&call, || show_refusal(call.refused.as_ref()))?;
             }
         }

@@ -8,8 +8,8 @@ use sim::failure::Outcome;
 
 use crate::harness::cases::history::{Function, History, Read, Stage};
 use crate::harness::cases::peer::Step::{
-    Acknowledges, Appends, Applies, AppliesOne, Commits, ConfirmsNewest, ConfirmsOldest, Expires,
-    Proposes, Reads, Ready, Syncs,
+    Acknowledges, Appends, AppendsOlder, Applies, AppliesOne, Commits, ConfirmsNewest,
+    ConfirmsOldest, Expires, Proposes, Reads, Ready, Syncs,
 };
 use crate::harness::cases::peer::{Cases, Disk, ELECTION, Step, check_all};
 use crate::harness::cases::{all_hold, sequences};
@@ -204,7 +204,14 @@ fn every_small_request_is_answered(run: &mut Tester<'_>) -> Outcome {
         continued(&[ELECTION, COMMIT, read, &deposed, ELECTION, COMMIT], &moves, 1, &end),
     ];
     let alone = [read, read_tail, &[Proposes, Ready], &[Syncs, Ready], &[AppliesOne]];
+    let replaced =
+        [ELECTION, &[Proposes, Proposes, Ready, AppendsOlder, Commits, Ready, Syncs, Ready]];
     let cases = vec![
+        Cases {
+            members: 3,
+            disk: Disk::Restarted,
+            steps: continued(&replaced, &[&[AppliesOne, AppliesOne]], 2, &[Applies]),
+        },
         Cases { members: 3, disk: Disk::New, steps: of_three.concat() },
         Cases {
             members: 1,

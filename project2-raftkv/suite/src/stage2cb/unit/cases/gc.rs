@@ -59,9 +59,9 @@ const CHECKS: [Check<Call>; 5] = [
         "No member needs a snapshot because of it, unless the log has reached twice one of the \
          `limits`",
         |call| {
-            // A member that needs a snapshot already loses nothing by a further truncation.
-            let is_protected = !call.has_twice_a_limit && call.slowest >= call.truncated;
-            is_protected.then_some(call.index()? <= call.slowest)
+            // The slowest member may need a snapshot already. But a peer sees no other member's
+            // progress, so it cannot know that the second slowest has these entries.
+            (!call.has_twice_a_limit).then_some(call.index()? <= call.slowest)
         },
     ),
     Check::new(
