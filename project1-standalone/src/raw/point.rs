@@ -25,8 +25,8 @@ impl<S: Storage> RawApi<S> {
         let reader = self.storage.reader(&context(request.context.as_ref())).await?;
         let found = self.read_live(&reader, cf, &request.key)?;
         Ok(RawGetResponse {
-            // In protobuf, an empty value looks like an absent one. Only this flag tells them
-            // apart.
+            // Protobuf cannot mark `value` as missing, so without this flag, a client would take an
+            // absent key for an empty value.
             not_found: found.is_none(),
             value: found.map(|(value, _)| value.into()).unwrap_or_default(),
             ..Default::default()

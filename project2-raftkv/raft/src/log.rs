@@ -218,6 +218,8 @@ impl<S: Storage> RaftLog<S> {
             if conflict <= self.committed {
                 return Err(Error::Conflict { index: conflict, committed: self.committed });
             }
+            // After a cut in the storage, the unstable part answers for the last entry that stays.
+            // With a wrong term there, we would refuse an append that has this entry as its base.
             let (before, before_term) = match known {
                 0 => (prev_index, prev_term),
                 n => (new[n - 1].index, new[n - 1].term),
@@ -249,6 +251,8 @@ impl<S: Storage> RaftLog<S> {
         floor: u64,
     ) -> Result<(u64, u64)> {
         // BEGIN SOLUTION 2AB.find_conflict_by_term
+        // Beyond our end, `term` returns `None`, which would read as compacted. With that hint, the
+        // leader would go back by only one entry per round trip.
         let mut at = index.min(self.last_index());
         // Terms never fall, so up to `index` the other log has no term above `term`. Our entries of
         // higher terms cannot be in it, and offering each would cost a round trip.
@@ -256,7 +260,7 @@ impl<S: Storage> RaftLog<S> {
             match self.term(at)? {
                 Some(ours) if ours <= term => return Ok((at, ours)),
                 Some(_) => at -= 1,
-                // Compacted: only a snapshot can tell what comes before.
+                // All earlier terms are compacted, too, so searching on could find nothing.
                 None => return Ok((at, 0)),
             }
         }

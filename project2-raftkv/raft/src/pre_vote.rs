@@ -30,12 +30,15 @@ impl<S: Storage> Raft<S> {
     pub(crate) fn pre_campaign(&mut self) {
         // BEGIN SOLUTION 2X.pre_vote
         self.role = Role::PreCandidate;
-        // The timer has just restarted. With CheckQuorum, a node that still knew its leader would
-        // ignore the other candidates for another election timeout, and delay the election.
+        // A timeout restarts the election timer. With CheckQuorum, a node that still knew its
+        // leader would then ignore the other candidates for another timeout, and delay the
+        // election.
         self.leader_id = NOBODY;
         // A yes to an earlier attempt may be from a node that would now say no. With it, we could
         // start a campaign that deposes the leader and cannot win.
         self.votes.clear();
+        // A second guard against repeated split votes. A pre-vote cannot split, because a voter may
+        // say yes to several nodes, and the real campaign draws a timeout again.
         self.draw_election_timeout();
         // A single voter gets no answer, so it must go on here or never.
         if self.record_vote(self.id, true) == VoteResult::Won {
@@ -55,7 +58,8 @@ impl<S: Storage> Raft<S> {
     pub(crate) fn handle_request_pre_vote(&mut self, m: &Message) {
         // BEGIN SOLUTION 2X.pre_vote
         // Our vote and our leader belong to our own term. If they counted for a later one, the
-        // nodes that have elected a leader would never agree to replace it.
+        // nodes that have elected a leader would never agree to replace it. In our own term they do
+        // count, or a yes would invite a campaign for a vote that we would refuse.
         let free = m.term > self.term
             || self.vote == m.from
             || (self.vote == NOBODY && self.leader_id == NOBODY);
@@ -87,6 +91,8 @@ impl<S: Storage> Raft<S> {
         }
         match self.record_vote(m.from, !m.reject) {
             VoteResult::Won => self.ask_for_votes(Bytes::new()),
+            // Safety does not depend on this: the refusals stay in `votes`, so a late yes could not
+            // win. As a follower, the node waits a full timeout before it asks again.
             VoteResult::Lost => self.become_follower(self.term, NOBODY),
             VoteResult::Pending => {}
         }

@@ -238,6 +238,8 @@ impl<S: Storage> Raft<S> {
     pub(crate) fn become_leader(&mut self) {
         // BEGIN SOLUTION 2AA.become_leader
         debug_assert!(self.role != Role::Follower, "a leader was a candidate before");
+        // The election timer has run during the campaign. If it ran on, CheckQuorum could make us
+        // step down before any member has had time to answer a heartbeat.
         self.reset(self.term);
         self.role = Role::Leader;
         self.leader_id = self.id;

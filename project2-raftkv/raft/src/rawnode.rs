@@ -177,8 +177,8 @@ impl<S: Storage> RawNode<S> {
         let raft = &self.raft;
         !raft.messages.is_empty()
             || !raft.persisted_messages.is_empty()
-            // Only `ready` builds appends. A probe after a refusal would wait for the next
-            // heartbeat.
+            // Only `ready` builds appends, so an owed one is not in the outbox yet. Without this,
+            // the probe after a refusal would wait for the next heartbeat.
             || raft.owes_appends()
             // A leader that steps down for CheckQuorum changes nothing else, and its driver would
             // not notice.
@@ -188,6 +188,7 @@ impl<S: Storage> RawNode<S> {
             || raft.hard_state() != self.hard_state
             // A lease or a group of one releases a read without a message. It would not be served.
             || !raft.read_states.is_empty()
+            // A second guard: an accepted snapshot also raises the commit index, and is answered.
             || raft.log.unstable.snapshot.is_some()
             // A group of one sends nothing, so its proposals would stay unwritten.
             || !raft.log.unstable.entries.is_empty()

@@ -175,9 +175,11 @@ impl<S: Storage> Raft<S> {
         if !self.reads.round_unsent {
             self.bcast_heartbeat();
         }
+        // After `bcast_heartbeat`, which starts a new round. Otherwise the previous round, which
+        // has left, would confirm the read.
         let round = self.reads.round;
         self.reads.waiting.push_back(Waiting { round, index, from, context });
-        // In a group of one, no other node has to answer.
+        // A group of one gets no answer to a heartbeat, so its read would never be confirmed.
         self.confirm_reads();
         Ok(())
         // END SOLUTION

@@ -229,6 +229,7 @@ impl<S: Storage> Raft<S> {
         if index <= self.log.committed || !self.log.matches(index, self.term)? {
             return Ok(());
         }
+        // `tell_commit` needs the old index to see whether this commit passes an announced entry.
         let before = self.log.committed;
         self.log.commit_to(index);
         self.tell_commit(before);
@@ -300,6 +301,8 @@ impl Progress {
         // needs it would wait until the member has acknowledged it again.
         if news {
             self.match_index = index;
+            // A second guard: only `Probe` reads this flag, and `handle_accepted` ends that state
+            // after such an answer.
             self.paused = false;
         }
         // In a stream, the next index is ahead of the answers. Moving it back would repeat the

@@ -92,7 +92,8 @@ impl<N: RaftNode> Peer<N> {
             return None;
         }
         // The entry's own term, which may be older than the leader's. An append that starts after
-        // the cut names this term, and a follower that has the entry would reject any other.
+        // the cut names this term, and a follower that has the entry would reject any other. If the
+        // read fails, the log only stays long until a later call succeeds.
         let term = self.node.storage().term_of(index).ok()?;
         let header = RaftRequestHeader {
             region_id: self.region_id,

@@ -192,6 +192,7 @@ impl<N: MembershipNode> MultiStore<N> {
         // BEGIN SOLUTION 3B.birth
         let region = message.region_id;
         let (start, end) = match self.replicas.get_mut(&region) {
+            // A second guard: `admit` does not ask about a peer with data.
             Some(replica) if replica.is_initialised() => return true,
             Some(replica) => {
                 // The region may be split while this peer waits, and its old range would then

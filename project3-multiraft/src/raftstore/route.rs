@@ -145,6 +145,8 @@ impl<N: MembershipNode> MultiStore<N> {
                 // Thesis 4.1: Raft allows one change at a time, and recognizes a change by the type
                 // of its entry.
                 AdminCmdType::ChangePeer => return self.change_members(header, write),
+                // Thesis 3.10: a transfer is an action of the leader's node, and changes no
+                // replicated state. As an entry, it would start no transfer.
                 AdminCmdType::TransferLeader => return self.hand_over(header, write),
                 _ => {}
             }

@@ -41,9 +41,10 @@ impl<N: MembershipNode> MultiStore<N> {
     /// The store's module lists [the actions](super#actions).
     fn gate(&mut self, region: &Region, _: &SnapshotMetadata) -> Admission {
         // BEGIN SOLUTION 3B.gate
-        // `has_room` has checked the range of the latest first message. But a snapshot from before
-        // a split is wider than that, and would overwrite the keys of the other half. The region's
-        // own entry does not count, or a peer with data could never get a snapshot.
+        // `has_room` has checked only the range in the latest heartbeat or vote request that named
+        // one. A snapshot from before a split is wider, and would overwrite the keys of the other
+        // half. The region's own entry does not count, or a peer with data could never get a
+        // snapshot.
         let there = self.map.overlapping(&region.start_key, &region.end_key, region.id);
         // A region enters the map only when its installation ends. Until then, only its claim keeps
         // a second snapshot from writing to the same keys.
@@ -205,6 +206,7 @@ impl<N: MembershipNode> MultiStore<N> {
         // BEGIN SOLUTION 3B.gate
         let Some(replica) = self.replicas.get_mut(&id) else { return };
         let Some((install, before, then)) = replica.take_installation() else { return };
+        // This cannot fail: `Peer::restore` starts no installation without a label.
         let Some((metadata, data)) = label(&install.snapshot) else { return };
         let (index, term) = (metadata.index, metadata.term);
         // Later entries write this state to the disk again. Without the truncated entry, a restart
@@ -212,6 +214,8 @@ impl<N: MembershipNode> MultiStore<N> {
         let apply_state = RaftApplyState {
             applied_index: index,
             truncated_state: Some(RaftTruncatedState { index, term }),
+            // The next applied entry overwrites these two. Until then, a lower index would break
+            // the invariant that an applied entry counts as committed (R2).
             commit_index: index,
             commit_term: term,
         };

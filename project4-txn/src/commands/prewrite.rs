@@ -157,6 +157,8 @@ impl Prewriting<'_> {
             _ => LockKind::Put,
         };
         let mut lock = Lock::new(kind, &request.primary_lock, self.start_ts, request.lock_ttl);
+        // The commit needs neither of these two. A client that meets the lock gets them in its
+        // `LockInfo`.
         lock.for_update_ts = request.for_update_ts.into();
         lock.txn_size = request.txn_size;
         lock.min_commit_ts = request.min_commit_ts.into();
@@ -169,6 +171,8 @@ impl Prewriting<'_> {
             // commit in the snapshot of a reader that has already passed the lock.
             lock.ttl = lock.ttl.max(own.ttl);
             lock.min_commit_ts = lock.min_commit_ts.max(own.min_commit_ts);
+            // A commit at one of these timestamps must carry that rollback. This is only a
+            // precaution: `put_rollback` adds them to async-commit locks, and `own` is pessimistic.
             lock.rollback_ts = own.rollback_ts;
         }
         if kind == LockKind::Put {
@@ -239,13 +243,14 @@ fn check_optimistic(reader: &MvccReader, request: &PrewriteRequest, key: &[u8]) 
         Some(lock) if lock.start_ts != start_ts => {
             return Err(errors::locked(key, &lock).into());
         }
-        // A retry. After `locked`, the client would wait for itself. A new lock could take back the
-        // time to live and the `min_commit_ts` on which others rely.
+        // A retry. If we answered `locked`, the client would wait for itself. A new lock could take
+        // back the time to live and the `min_commit_ts` on which others rely.
         Some(lock) => return Ok(Checked::Locked(lock)),
         None => {}
     }
-    // Our own record comes first, or a late retry would conflict with its own commit. For this and
-    // for our own lock, `unless_repeated` is a second guard on a server.
+    // Our own record comes first, or a late retry would conflict with its own commit. This and the
+    // case of our own lock have a second guard on a server: `unless_repeated` (repeat.rs) turns the
+    // refusal of such a retry into the earlier success.
     match reader.find_record(key, start_ts)? {
         Record::Committed { commit_ts, .. } => return Ok(Checked::Committed(commit_ts)),
         // A late message, which the check for conflicts would let through. If it locked the primary

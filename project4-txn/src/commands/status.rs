@@ -54,8 +54,9 @@ pub fn check_txn_status(
     // BEGIN SOLUTION 4C.check_txn_status
     let (key, start_ts) = (&request.primary_key[..], TimeStamp::new(request.lock_ts));
     let found = reader.load_lock(key)?;
-    // Another transaction's lock says nothing about this one. If it had expired, we would answer
-    // "rolled back" for a transaction that may have committed before that lock was taken.
+    // Another transaction's lock says nothing about this one. If `live_lock` found that lock
+    // expired, we would answer "rolled back", although this transaction may have committed before
+    // the lock was taken.
     if let Some(lock) = &found
         && lock.start_ts == start_ts
     {
@@ -84,6 +85,8 @@ pub fn check_txn_status(
             // Without this record, the primary could still be prewritten, although the answer was
             // "rolled back".
             let mut txn = MvccTxn::new(start_ts);
+            // The record is protected (`true`) because this is the primary, which matters only for
+            // compatibility with TiKV. `found` can only be another transaction's lock here.
             put_rollback(reader, &mut txn, key, true, found)?;
             response.set_action(Action::LockNotExistRollback);
             Ok(Decided::new(txn.into_modifies(), response))
@@ -120,18 +123,20 @@ fn live_lock(
     // BEGIN SOLUTION 4C.check_txn_status
     let mut lock = lock;
     let key = &request.primary_key[..];
-    // This lock is a secondary, and its transaction may be committed at the real primary. So check
-    // this before the expiry, which would roll back one key of that transaction.
+    // A lock that names another primary is a secondary, and its transaction may be committed there.
+    // So check this before the expiry, which would roll back one key of that transaction.
     if request.verify_is_primary && lock.primary != key {
         return Err(errors::primary_mismatch(key, &lock).into());
     }
     // The user may already have heard "committed". An expiry would undo that, and a push would make
-    // the store refuse the timestamp that the client has calculated.
+    // the store refuse the timestamp that the client has calculated. A caller sets
+    // `force_sync_commit` when it has found an ordinary lock of this transaction: its client has
+    // then fallen back to two phases, so the primary decides.
     if lock.use_async_commit && !request.force_sync_commit {
         return Ok(Decided::only(alive(key, &lock, Action::NoAction)));
     }
     let mut txn = MvccTxn::new(lock.start_ts);
-    // `caller_start_ts` is the same in all retries. By that time, a reader that began before the
+    // Not `caller_start_ts`, which is the same in all retries: a reader that began before the
     // expiry would never see the lock of a dead client expire.
     if !lock.is_expired(request.current_ts.into()) {
         let pushed = push(&mut lock, request.caller_start_ts.into());
@@ -146,8 +151,9 @@ fn live_lock(
     // Percolator 2.2: the owner may only be slow. If its lock stayed, it could commit the primary
     // while the caller rolls back a secondary.
     remove_lock(&mut txn, key, &lock);
-    // If both locks are pessimistic, no write is decided, and a record would only keep the owner
-    // from locking this key again. In all other cases, a late prewrite could revive the primary.
+    // If this lock and the one that the caller has met are both pessimistic, no write is decided,
+    // and a record would only keep the owner from locking this key again. In all other cases, a
+    // late prewrite could revive the primary.
     if lock.kind == LockKind::Pessimistic && request.resolving_pessimistic_lock {
         response.set_action(Action::TtlExpirePessimisticRollback);
     } else {

@@ -112,9 +112,10 @@ impl Lock {
         // Percolator 2.2: such a lock may already be committed at its primary. A reader that passed
         // it would see only a part of that transaction, even if the part is a deletion.
         let writes = matches!(self.kind, LockKind::Put | LockKind::Delete);
-        // The owner of any other lock cannot change this snapshot, so the reader would wait for
-        // nothing. Without `bypass`, a reader that has checked the primary would be sent there
-        // again. A commit at exactly `min_commit_ts` is allowed, so a read there must wait.
+        // An owner whose `start_ts` or `min_commit_ts` is above the reader's timestamp cannot
+        // change this snapshot, so the reader would wait for nothing. A commit at exactly
+        // `min_commit_ts` is allowed, so a read there must wait. Without `bypass`, a reader that
+        // has checked the primary would be sent there again.
         writes
             && self.start_ts <= reading.ts
             && self.min_commit_ts <= reading.ts
