@@ -100,15 +100,14 @@ impl<S: Storage> Raft<S> {
         // A late or repeated snapshot. If its last entry is compacted here, the comparison below
         // would fail, and the state machine would go back in time.
         if index <= self.log.committed {
-            // The snapshot was taken before this node joined, so its members would put the node
-            // outside its own group. A later one will include this node.
             return Ok(false);
         }
         let conf = snapshot.metadata.as_ref().and_then(|meta| meta.conf_state.clone());
         let conf = conf.unwrap_or_default();
         let lists = [&conf.voters, &conf.learners, &conf.voters_outgoing];
         if !lists.iter().any(|ids| ids.contains(&self.id)) {
-            // The snapshot was taken before this node joined. A later one will include this node.
+            // The snapshot was taken before this node joined, so its members would put the node
+            // outside its own group. A later one will include this node.
             return Ok(false);
         }
         // Section 7, InstallSnapshot 6: keep a log that has the snapshot's last entry. The leader
