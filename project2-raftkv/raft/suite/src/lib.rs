@@ -54,6 +54,6 @@ pub fn tests() -> Vec<Test<RaftNode>> {
 pub fn hook_tests() -> Vec<Test<harness::hooks::Seams>> {
     let early = [stage2aa::hooks::tests(), stage2ab::hooks::tests(), stage2ac::hooks::tests()];
     let late = [stage2ca::hooks::tests(), stage2x::hooks::tests()];
-    let cases = [stage2ac::cases::options::tests(), stage2ca::cases::persisted::tests()];
+    let cases = [stage2ac::hooks::cases::tests(), stage2ca::hooks::cases::tests()];
     early.into_iter().chain(late).chain(cases).flatten().collect()
 }

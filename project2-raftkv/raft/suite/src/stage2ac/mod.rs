@@ -5,7 +5,7 @@
 //! For an implementation, that means: some messages may leave before the write is durable, others
 //! must wait, and new inputs may arrive in the meantime.
 
-pub(crate) mod cases;
+mod cases;
 mod compacted;
 mod contract;
 mod gathered;

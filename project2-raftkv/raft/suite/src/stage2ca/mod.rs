@@ -1,6 +1,6 @@
 //! Stage 2C, the part in the Raft core: snapshots and log compaction (section 7 of the paper).
 
-pub(crate) mod cases;
+mod cases;
 mod compact;
 pub(crate) mod hooks;
 pub(crate) mod install;

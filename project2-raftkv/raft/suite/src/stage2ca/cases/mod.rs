@@ -2,7 +2,6 @@
 
 mod follower;
 mod leader;
-pub(crate) mod persisted;
 
 use sim::harness::Test;
 

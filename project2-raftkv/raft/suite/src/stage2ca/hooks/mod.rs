@@ -1,5 +1,7 @@
 //! Duties of the snapshot code that only the seams show in this stage.
 
+pub(crate) mod cases;
+
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 

@@ -1,6 +1,8 @@
 //! Duties of a `RawNode` that only the seams show: its soft state, its limits, and a failing
 //! storage.
 
+pub(crate) mod cases;
+
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 

@@ -1,10 +1,10 @@
-//! The same cases, with the options that only `raftcore` has.
+//! The small cases of this stage, with the options that only `raftcore` has.
 
 use sim::failure::Outcome;
 
-use super::{CHECKS, all_readys, of_followers, of_leaders};
 use crate::harness::cases::{Check, Step, check_all_in};
 use crate::harness::hooks::{Seams, Setting, Tester, lab_with};
+use crate::stage2ac::cases::{CHECKS, all_readys, of_followers, of_leaders};
 
 holes::graded_tests!(Seams);
 

@@ -3,8 +3,6 @@
 //! A Ready depends on the node's role and group, on the inputs since the last Ready, and on which
 //! earlier writes are unfinished.
 
-pub(crate) mod options;
-
 use proto::eraftpb::Message;
 use sim::failure::Outcome;
 
@@ -17,7 +15,7 @@ use crate::stage2ab::cases::leaders::{elected, groups};
 holes::graded_tests!(RaftNode);
 
 /// Returns whether all Readys of the last call keep a rule, or `None` if it applies to none.
-fn all_readys(history: &History, rule: fn(&Ready) -> Option<bool>) -> Option<bool> {
+pub(super) fn all_readys(history: &History, rule: fn(&Ready) -> Option<bool>) -> Option<bool> {
     history.last().readys.iter().filter_map(rule).reduce(|all, next| all && next)
 }
 
@@ -27,7 +25,7 @@ fn promised(ready: &Ready) -> (u64, u64) {
     (hard.term, hard.vote)
 }
 
-const CHECKS: [Check; 6] = [
+pub(super) const CHECKS: [Check; 6] = [
     Check::new(
         "2AC.ready",
         "`must_sync` is set exactly if the Ready has entries, a snapshot, a new term or a \
@@ -88,7 +86,7 @@ const CHECKS: [Check; 6] = [
 ];
 
 /// Returns the cases of a node that does not lead. n2 leads term 2, and n3 term 3.
-fn of_followers() -> Vec<Case> {
+pub(super) fn of_followers() -> Vec<Case> {
     let new = Setup::new(1, 3).term(1);
     let starts = [new.clone().log(&[1]), new.snapshot(1, 1, b"")].map(Case::new);
     let entry_of = |leader, commit| {
@@ -120,7 +118,7 @@ fn of_voters() -> Vec<Case> {
     pairs_and_triples(&starts, &[refused, granted, Step::SyncsOne], starts.len())
 }
 
-fn of_leaders() -> Vec<Case> {
+pub(super) fn of_leaders() -> Vec<Case> {
     let mut starts = Vec::new();
     for group in groups() {
         for setup in [group.clone(), group.log(&[1, 1]).commit(1)] {
@@ -156,7 +154,7 @@ fn of_leaders() -> Vec<Case> {
 /// your code.
 fn every_small_ready_keeps_the_contracts(run: &mut World) -> Outcome {
     let mut cases = [of_followers(), of_voters(), of_leaders()].concat();
-    // A single voter of raft-rs sends to its learners before its term is durable. `options.rs` has these.
+    // A single voter of raft-rs sends to its learners before its term is durable. `hooks` has these.
     cases.retain(|case| case.setup.image.conf.learners.is_empty());
     check_all(run, &CHECKS, cases.iter().map(|case| case.then([Step::Syncs])).collect())
 }
