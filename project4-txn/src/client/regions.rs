@@ -115,8 +115,8 @@ impl Regions {
         let hint = error.not_leader.as_ref().and_then(|not_leader| not_leader.leader);
         let known = self.by_start.values_mut().find(|known| known.region.id == region);
         match (hint, known) {
-            // A hint that names the cached peer is no news. To follow it without a pause could use
-            // up all tries before the election ends.
+            // A hint that names the cached peer tells us nothing. Following it without a pause could
+            // use up all tries before the election ends.
             (Some(leader), Some(known)) if leader != known.leader => {
                 known.leader = leader;
                 Again::AtOnce

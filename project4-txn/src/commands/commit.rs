@@ -58,7 +58,7 @@ pub(super) fn commit_key(
 ) -> Result<TimeStamp> {
     // BEGIN SOLUTION 4B.commit
     match reader.load_lock(key)? {
-        // Percolator 2.2: only our own lock proves that nobody has rolled us back. To commit
+        // Percolator 2.2: only our own lock proves that we were not rolled back. Committing
         // another lock would publish the write of an undecided transaction.
         Some(lock) if lock.start_ts == txn.start_ts => {
             // Readers below `min_commit_ts` have passed this lock and read the old value. This

@@ -1,7 +1,7 @@
 //! Snapshots on every small case.
 //!
-//! Whether one is accepted depends on its range, and on the range and the state of another region.
-//! What follows depends on what the peer had before, and on whether it is removed meanwhile.
+//! A snapshot's acceptance depends on its range, and on the range and the state of another region.
+//! Its installation depends on the peer's earlier data, and on whether the peer is removed meanwhile.
 
 use proto::metapb::Region;
 use sim::cluster::protocol::{Cluster, Lane};

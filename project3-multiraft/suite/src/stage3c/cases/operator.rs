@@ -198,8 +198,8 @@ fn plan_under_way(choices: &mut Choices) -> Progress {
     region.set_health(2, old_health);
     region.set_health(4, new_health);
     let at = if has_seen_last_step { taken } else { taken.saturating_sub(1) };
-    // An operator that has seen its last step has ended. And nobody can tell a change that it has
-    // ordered from the same change by someone else.
+    // An operator that has seen its last step has ended. And a change that it has ordered looks like
+    // the same change from another source.
     let is_ambiguous = steps.iter().take(taken + 1).any(|&step| Some(step) == foreign);
     choices.require(at < steps.len() && !is_ambiguous);
     Progress { steps, at, region, foreign, age }

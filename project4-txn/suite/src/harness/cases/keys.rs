@@ -28,7 +28,7 @@ pub(crate) const ELSEWHERE: &[u8] = b"p";
 /// The length of the longest value that is stored in a lock or a record, in bytes.
 pub(crate) const SHORT_VALUE_MAX: usize = 255;
 
-/// What a transaction does to a key.
+/// A transaction's operation on a key.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Intent {
     Put,

@@ -50,6 +50,16 @@ pub(super) fn has_leader(history: &History) -> bool {
     before.leads() || (before.status.leader != 0 && heard.is_some_and(is_recent))
 }
 
+pub(super) const IS_NEVER_IGNORED: Check = Check::new(
+    "2X.check_quorum",
+    "Only a request for a higher term can be ignored. A request that the leader itself asked \
+     for has the context `CAMPAIGN_TRANSFER` and is never ignored.",
+    |history| {
+        let call = history.last();
+        (!is_ignorable(call, request(history)?)).then(|| !is_ignored(call))
+    },
+);
+
 const CHECKS: [Check; 3] = [
     Check::new(
         "2X.check_quorum",
@@ -76,15 +86,7 @@ const CHECKS: [Check; 3] = [
             is_ignorable(call, request(history)?).then(|| is_ignored(call) == has_leader(history))
         },
     ),
-    Check::new(
-        "2X.check_quorum",
-        "Only a request for a higher term can be ignored. A request that the leader itself asked \
-         for has the context `CAMPAIGN_TRANSFER` and is never ignored.",
-        |history| {
-            let call = history.last();
-            (!is_ignorable(call, request(history)?)).then(|| !is_ignored(call))
-        },
-    ),
+    IS_NEVER_IGNORED,
 ];
 
 fn checking(group: Setup) -> Case {

@@ -6,7 +6,9 @@
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 
-use super::check_quorum::{has_leader, is_ignorable, is_ignored, request, requests};
+use super::check_quorum::{
+    IS_NEVER_IGNORED, has_leader, is_ignorable, is_ignored, request, requests,
+};
 use super::{majority, ticks};
 use crate::harness::cases::{Call, Case, Check, Event, History, Step};
 use crate::harness::cases::{check_all, pairs_and_triples};
@@ -72,15 +74,7 @@ const CHECKS: [Check; 4] = [
                 .then(|| is_ignored(call) == (has_promised || has_leader(history)))
         },
     ),
-    Check::new(
-        "2X.check_quorum",
-        "Only a request for a higher term can be ignored. A request that the leader itself asked \
-         for has the context `CAMPAIGN_TRANSFER` and is never ignored.",
-        |history| {
-            let call = history.last();
-            (!is_ignorable(call, request(history)?)).then(|| !is_ignored(call))
-        },
-    ),
+    IS_NEVER_IGNORED,
 ];
 
 fn with_leases(group: Setup, election_tick: u64) -> Case {

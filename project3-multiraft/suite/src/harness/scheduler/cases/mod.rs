@@ -91,7 +91,9 @@ fn rows(sizes: &[usize]) -> Vec<Row> {
         }
         // Modulo a prime, some parabola goes through any three points. So the values of all
         // parabolas at 0, 1, 2, ... have every triple in every three places.
-        let (a, b, c) = (number / prime / prime, number / prime % prime, number % prime);
+        let a = number / prime / prime;
+        let b = number / prime % prime;
+        let c = number % prime;
         (0..sizes.len()).map(|x| (a * x * x + b * x + c) % prime % sizes[x]).collect()
     };
     let distinct: BTreeSet<Row> = (0..product.min(prime.pow(3))).map(row).collect();

@@ -30,7 +30,7 @@ pub(super) enum Origin {
 /// The uninitialized peer that a new region has on the store before the split is durable.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Earlier {
-    Nobody,
+    Absent,
     Voted,
     /// Its vote is still being written.
     Voting,
@@ -103,7 +103,7 @@ impl Split {
         right_derive: true,
         is_valid: true,
         origin: Origin::Start,
-        earlier: Earlier::Nobody,
+        earlier: Earlier::Absent,
         earlier_at: 0,
         timing: Timing::Before,
     };
@@ -188,7 +188,7 @@ impl Split {
         let later = at_conf_ver(region.clone(), 5);
         if self.earlier == Earlier::Newer {
             self.ask_newer_peer(slot, store, candidate);
-        } else if self.earlier != Earlier::Nobody {
+        } else if self.earlier != Earlier::Absent {
             store.send(&vote_request(&region, candidate, me));
         }
         if self.earlier == Earlier::Destroyed {

@@ -269,8 +269,8 @@ fn with_earlier_peers(base: Split, peers: &[Earlier]) -> Vec<Split> {
 ///
 /// Hint: the failure names the sentence. What does your code skip if there is an earlier peer?
 fn every_small_split_starts_its_regions(run: &mut Run<'_, Cluster>) -> Outcome {
-    use Earlier::{Destroyed, Newer, Nobody, Voted, Voting};
-    let all = [Nobody, Voted, Voting, Destroyed, Newer];
+    use Earlier::{Absent, Destroyed, Newer, Voted, Voting};
+    let all = [Absent, Voted, Voting, Destroyed, Newer];
     let timed = |timing| Split { timing, ..Split::PLAIN };
     let mut plain = with_earlier_peers(Split::PLAIN, &all);
     let origins = [Origin::FirstSnapshot, Origin::LaterSnapshot];
@@ -283,9 +283,9 @@ fn every_small_split_starts_its_regions(run: &mut Run<'_, Cluster>) -> Outcome {
         plain,
         leaders,
         with_earlier_peers(timed(Timing::BeforeRestart), &[Voted, Destroyed]),
-        with_earlier_peers(timed(Timing::PowerCut), &[Nobody, Voted, Destroyed]),
+        with_earlier_peers(timed(Timing::PowerCut), &[Absent, Voted, Destroyed]),
         with_earlier_peers(timed(Timing::LatePowerCut), &[Newer]),
-        with_earlier_peers(timed(Timing::Election), &[Nobody]),
+        with_earlier_peers(timed(Timing::Election), &[Absent]),
         vec![timed(Timing::Removal)],
         vec![Split { leads: true, ..timed(Timing::Removal) }],
     ];
