@@ -83,7 +83,7 @@ impl Operators {
         if operator.steps.is_empty() {
             return Err("the region is already as requested");
         }
-        // Orders go to the leader's store, so without a leader they would reach nobody. The epoch
+        // Orders go to the leader's store, so without a leader they have no receiver. The epoch
         // is a second guard: `propose` makes the plan from this very region.
         if operator.epoch != region.epoch() || region.leader.is_none() {
             return Err("the region has changed, or its leader is unknown: try again");
