@@ -13,9 +13,9 @@ use proto::raft_cmdpb::{
     AdminCmdType, AdminRequest, BatchSplitRequest, RaftRequestHeader, SplitRequest,
 };
 use raftkv::callback::callback;
-use raftkv::cmd;
 use raftkv::storage::{Inbox as _, Shortage};
 use raftkv::store::Request;
+use raftkv::{Refusal, cmd};
 use standalone::Error;
 use tonic::Status;
 
@@ -91,7 +91,7 @@ impl Regions {
         self.inputs.send(Request::Write(request, callback)).await;
         match applied.await {
             None => Err(Status::unavailable("the store is going down")),
-            Some(Err(refusal)) => refused(refusal),
+            Some(Err(refusal)) => refused(self.unless_outdated(refusal, &led.region)),
             Some(Ok(response)) => {
                 let parts = response.admin_response.and_then(|admin| admin.splits);
                 let regions = parts.unwrap_or_default().regions;
@@ -102,6 +102,17 @@ impl Regions {
                 #[expect(deprecated, reason = "older clients read only these two")]
                 Ok(SplitRegionResponse { region_error: None, left, right, regions })
             }
+        }
+    }
+
+    /// Returns the refusal of a split, or `EpochNotMatch` if the region is no longer `planned`. A change
+    /// of members before the split's entry makes its ids invalid, but the client only has to ask again.
+    fn unless_outdated(&self, refusal: Refusal, planned: &Region) -> Refusal {
+        match (&refusal, self.leaderships.get(planned.id)) {
+            (Refusal::Invalid(_), Some(now)) if now.region.region_epoch != planned.region_epoch => {
+                raftkv::region::epoch_not_match(&now.region)
+            }
+            _ => refusal,
         }
     }
 
