@@ -345,14 +345,12 @@ fn every_small_acknowledgement_keeps_the_contracts(run: &mut World) -> Outcome {
         }
     }
     for voters in [2, 3] {
-        // This node leads for the second time, and answers to its first leadership are on their way.
+        // This node leads for the second time, and heartbeats of its first leadership are on their way.
+        // All members have its log, because a refusal needs a later hole.
+        let answers = (0..4).flat_map(|_| [Step::Answers(2), Step::Answers(3)]);
         let first =
-            elected(Case::new(Setup::new(1, voters))).then([Step::Answers(2), Step::Proposes(3)]);
-        let deposed = first.then([
-            Step::Answers(2),
-            Step::Proposes(1),
-            Step::arrives(request_vote(2, 1, 2, (0, 0))),
-        ]);
+            elected(Case::new(Setup::new(1, voters))).then([Step::Proposes(3)]).then(answers);
+        let deposed = first.then([Step::Ticks, Step::arrives(request_vote(2, 1, 2, (0, 0)))]);
         starts.push(elected(deposed));
     }
     let steps = [
