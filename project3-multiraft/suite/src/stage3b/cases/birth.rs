@@ -83,7 +83,8 @@ impl Kind {
 
 impl Arrival {
     fn message(self, slot: Slot, kind: Kind) -> RaftMessage {
-        let (region, from, to) = (region(slot.id(CHILD), self.range), self.from, self.to);
+        let region = region(slot.id(CHILD), self.range);
+        let (from, to) = (self.from, self.to);
         let log = Message { index: 5, log_term: 5, ..Default::default() };
         match kind {
             Kind::Heartbeat => heartbeat(&region, from, to),

@@ -192,7 +192,8 @@ const MEASURING: [Check<Data>; 2] = [
         "It divides the data in halves, as nearly as the boundaries allow. ... It is good enough \
          to divide the heaviest span (`weigh`).",
         |call| {
-            let (case, slot, cut) = (call.case, call.slot, cut(call)?);
+            let (case, slot) = (call.case, call.slot);
+            let cut = cut(call)?;
             let halves = |pairs: Vec<Pair>| is_near_middle(&pairs, cut, &case.boundaries(slot));
             Some(halves(case.heaviest(slot)) || halves(case.all(slot)))
         },

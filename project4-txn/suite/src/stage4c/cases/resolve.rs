@@ -136,7 +136,9 @@ fn one_lock(choices: &mut Choices) -> Case<ResolveLockRequest> {
 
 /// Returns a resolve of two keys. A third key follows them, and shows whether the loop goes on.
 fn several_keys(choices: &mut Choices) -> Case<ResolveLockRequest> {
-    let (key, neighbour, mut last) = (any_state(choices), any_state(choices), Key::default());
+    let key = any_state(choices);
+    let neighbour = any_state(choices);
+    let mut last = Key::default();
     if let Some((start, intent)) =
         choices.of(&[None, Some((START, Intent::LongPut)), Some((SECOND, Intent::Put))])
     {

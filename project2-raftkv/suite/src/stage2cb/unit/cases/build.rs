@@ -90,7 +90,8 @@ impl Built {
 pub(super) fn show_peer(peer: &Dump) -> String {
     let apply = peer.apply.as_ref().map_or("no apply state".into(), apply_state);
     let copy = peer.copy.as_ref().map_or("none".into(), raft_state);
-    let (state, staged, data) = (&peer.peer, peer.staged, show_pairs(&peer.pairs));
+    let (state, staged) = (&peer.peer, peer.staged);
+    let data = show_pairs(&peer.pairs);
     format!("{state}, {apply}, the copy: {copy}, {staged} staged parts, the data [{}]", data.trim())
 }
 

@@ -150,7 +150,8 @@ impl Transfer<'_> {
             let found = bench.dump()?;
             was_applying |= found.peer == "Applying";
             bench.done(Input::Resume)?;
-            let (old, new, resumed) = (old.clone(), new.clone(), bench.dump()?);
+            let (old, new) = (old.clone(), new.clone());
+            let resumed = bench.dump()?;
             judge(bench, Installed::Crashed { old, new, found, resumed })?;
         }
         judge(bench, Installed::Commits { is_small: self.is_small, was_applying })
