@@ -22,8 +22,8 @@ use super::etcd::Etcd;
 use super::measure::{TURN, Turn, median};
 use crate::common::{Cluster, numbers, wanted};
 
-/// The second `put-get` runs on stores that hold the loaded data.
-const LOADS: &str = "put,get,transfer,transfer-1pc,put-get,scan,load,put-get";
+/// The order matters: `put-get-new` spreads its keys over the data that `load` has written.
+const LOADS: &str = "put,get,transfer,transfer-1pc,put-get,scan,load,put-get-new";
 
 /// A system's name in the Go program, and its addresses.
 type System<'a> = [&'a str; 2];

@@ -11,6 +11,7 @@
 //	put-get       writes one of these keys, and then reads it
 //	scan          reads 100 of them in order
 //	load          writes a batch of 100 new random keys, with values of 1,000 bytes
+//	put-get-new   writes a new random key among those of `load`, and then reads it
 //	transfer      moves money between two of 1,000 accounts, and starts again after a conflict
 //	transfer-1pc  does the same with one-phase commit; etcd has only one kind of commit
 //
@@ -63,6 +64,10 @@ const bankStart, bankEnd = "bank/", "bank0"
 
 func key(n int) string     { return fmt.Sprintf("key/%06d", n) }
 func account(n int) string { return fmt.Sprintf("%s%06d", bankStart, n) }
+
+// newKey returns a random key in the range of the loaded data. It ignores the seed, because a later
+// run would otherwise write the same keys again.
+func newKey() string { return fmt.Sprintf("l%016x", rand.Uint64()) }
 
 // add returns a balance after a change.
 func add(balance []byte, amount int) ([]byte, error) {
@@ -184,8 +189,7 @@ func (r *run) operation(ctx context.Context, dice *rand.Rand) (int64, error) {
 	case "load":
 		batch := make([][]byte, batchKeys)
 		for n := range batch {
-			// With the seed, a later run would write the same keys again.
-			batch[n] = fmt.Appendf(nil, "l%016x", rand.Uint64())
+			batch[n] = []byte(newKey())
 		}
 		return 0, r.system.putAll(ctx, batch, longValue)
 	case "scan":
@@ -195,18 +199,12 @@ func (r *run) operation(ctx context.Context, dice *rand.Rand) (int64, error) {
 			err = fmt.Errorf("a scan found %d keys instead of %d", found, batchKeys)
 		}
 		return 0, err
-	case "get", "put-get":
-		chosen := key(dice.IntN(keys))
-		if r.load == "put-get" {
-			if err := r.system.put(ctx, chosen, value); err != nil {
-				return 0, err
-			}
-		}
-		found, err := r.system.get(ctx, chosen)
-		if err == nil && !bytes.Equal(found, value) {
-			err = fmt.Errorf("read %q instead of the value that `fill` writes", found)
-		}
-		return 0, err
+	case "get":
+		return 0, r.get(ctx, key(dice.IntN(keys)))
+	case "put-get":
+		return 0, r.putThenGet(ctx, key(dice.IntN(keys)))
+	case "put-get-new":
+		return 0, r.putThenGet(ctx, newKey())
 	case "transfer", "transfer-1pc":
 		from := dice.IntN(accounts)
 		to := (from + 1 + dice.IntN(accounts-1)) % accounts
@@ -217,7 +215,23 @@ func (r *run) operation(ctx context.Context, dice *rand.Rand) (int64, error) {
 			}
 		}
 	}
-	return 0, fmt.Errorf("%q is not fill, put, get, put-get, scan, load, transfer or transfer-1pc", r.load)
+	return 0, fmt.Errorf("%q is not fill, put, get, put-get, scan, load, put-get-new, transfer or transfer-1pc", r.load)
+}
+
+// get reads a key, and checks its value.
+func (r *run) get(ctx context.Context, key string) error {
+	found, err := r.system.get(ctx, key)
+	if err == nil && !bytes.Equal(found, value) {
+		err = fmt.Errorf("read %q from %s instead of the value that was written", found, key)
+	}
+	return err
+}
+
+func (r *run) putThenGet(ctx context.Context, key string) error {
+	if err := r.system.put(ctx, key, value); err != nil {
+		return err
+	}
+	return r.get(ctx, key)
 }
 
 func (r *run) checkTotal(ctx context.Context) error {
