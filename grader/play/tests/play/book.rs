@@ -344,7 +344,7 @@ fn a_reader_branches_off_an_example_and_shares_a_solved_puzzle() {
     assert!(page.text(".sides section + section").contains("it has voted for"));
     page.click(".close");
     page.click(".goal .next");
-    page.0.until("document.querySelector('.goal').textContent.includes('Late yes')");
+    page.0.until("document.querySelector('.goal')?.textContent.includes('Late yes')");
     page.make("timeout n1");
     page.click(".hints");
     page.click(".choices button");
