@@ -119,6 +119,38 @@ lint.go-vet() { GOTOOLCHAIN=local go -C grader/interop/clients/rivals vet -gcfla
 readme.grade() { cargo grade; }
 readme.test() { cargo test --locked --no-fail-fast; }
 # A dependency whose features differ between two commands makes students wait for a second build.
+# This step compiles nothing.
+readme.shared-features() {
+    local package
+    below_suites >"$logs/features"
+    for package in standalone raftcore raftkv multiraft txn; do
+        below_suites --package "$package" --no-default-features | command join -t '|' - "$logs/features"
+    done >"$logs/both-features"
+    [ -s "$logs/both-features" ] || fail 'cargo tree shows no dependency of a suite'
+    awk -F '|' '{
+        crate = $2; graded = "," $3 ","
+        split($5, tested, ",")
+        for (n in tested)
+            if (!index(graded, "," tested[n] ","))
+                print crate ": cargo test turns on the feature `" tested[n] "`, but cargo grade does not"
+    }' "$logs/both-features" | sort -u >"$logs/different-features"
+    if grep . "$logs/different-features"; then
+        fail 'the suites would be built twice; turn these features on in grader/sim/base/Cargo.toml'
+    fi
+}
+# A crate can have other features below a macro, so each line begins with the way from the suite.
+below_suites() { # below_suites OPTION...: prints WAY|CRATE|FEATURES for each dependency of a suite
+    cargo tree --locked --no-dedupe --prefix depth --format '|{p}|{f}' "$@" | awk -F '|' '{
+        depth = $1
+        split($2, words, " ")
+        crate = words[1] " " words[2]
+        way[depth] = ""
+        if (way[depth - 1] != "" || words[1] ~ /-suite$/) {
+            way[depth] = way[depth - 1] "/" crate
+            print way[depth] "|" crate "|" $3
+        }
+    }' | sort -u -t '|' -k 1,1
+}
 readme.shared-builds() {
     # This suite has no tests of its own, so `cargo test` needs only the build of `cargo grade`.
     if grep '^ *Compiling raft-suite ' "$logs/setup.tests.log"; then fail 'cargo test builds a suite again'; fi
