@@ -9,7 +9,7 @@
 //!
 //! The record is missing after `cargo clean`, and after an upgrade from a release without it. All
 //! passing stages would then be news. So a stage that was never seen open is passed over if the run
-//! goes on to a stage that is written, too.
+//! goes on to a stage that is written, too, unless an earlier stage was news in this run.
 //!
 //! Only the student's own work is news. The reference, a bug hunt and the solved stages of a
 //! checkpoint have none.
@@ -81,6 +81,8 @@ pub(crate) struct Finishes<'a> {
     /// The file of the record, or `None` if the workspace is not a student's.
     file: Option<PathBuf>,
     record: BTreeMap<String, Seen>,
+    /// True once this run has told news.
+    has_told: bool,
 }
 
 impl<'a> Finishes<'a> {
@@ -99,7 +101,8 @@ impl<'a> Finishes<'a> {
         let file = is_students.then(|| workspace.scratch().join("finishes.json"));
         let saved = file.as_ref().and_then(|file| fs::read(file).ok()).unwrap_or_default();
         let record = serde_json::from_slice(&saved).unwrap_or_default();
-        Ok(Finishes { course, holes, solved: Solved::of(workspace)?, texts, file, record })
+        let solved = Solved::of(workspace)?;
+        Ok(Finishes { course, holes, solved, texts, file, record, has_told: false })
     }
 
     /// Records the result of all tests of a stage, and returns its news, if it has any. `later` are
@@ -123,9 +126,11 @@ impl<'a> Finishes<'a> {
         }
         let is_news = match before {
             Some(seen) => seen == Seen::Open,
+            None if self.has_told => true,
             None => !later.iter().find(|s| s.is_required()).is_some_and(|s| self.is_written(s)),
         };
         self.save(stage, Seen::Done);
+        self.has_told |= is_news;
         is_news.then(|| self.news(stage, paint))
     }
 
@@ -150,7 +155,26 @@ impl<'a> Finishes<'a> {
                 stage.id.to_lowercase()
             );
         }
+        if let Some(Stage { id, title, .. }) = self.solved_after_own() {
+            let typed = id.to_lowercase();
+            text += &format!(
+                "Stage {id}, {title}, came solved. To write it, too: cargo grade reset {typed}\n"
+            );
+        }
         text
+    }
+
+    /// Returns the first stage that came solved and follows one that the student has written. Only a
+    /// student who has gone back has such a stage.
+    fn solved_after_own(&self) -> Option<&Stage> {
+        let stages = &self.course.stages;
+        let is_own = |stage: &Stage| stage.points > 0 && self.is_written(stage);
+        // A solved stage is `extra` if the student has begun it. `reset` would remove that work.
+        let is_solved = |stage: &Stage| !stage.extra && !self.solved.among([stage]).is_empty();
+        let mut neighbours = stages.iter().zip(stages.iter().skip(1));
+        neighbours
+            .find(|(before, stage)| is_own(before) && is_solved(stage))
+            .map(|(_, stage)| stage)
     }
 
     fn news(&self, stage: &Stage, paint: Paint) -> String {

@@ -4,6 +4,7 @@
 use std::fs;
 
 use author::handout::{Scope, starter};
+use grader::generate::cut::{Cut, cut_some};
 use grader::model::tree::Files;
 
 use crate::finishing::write_stage_2;
@@ -65,12 +66,32 @@ fn the_printed_commands_lead_back_and_keep_the_later_work() {
 }
 
 #[test]
+fn a_student_who_went_back_is_led_to_the_next_solved_stage() {
+    const OFFER: &str = "came solved. To write it, too: cargo grade reset 2";
+    let mine = Course::toy_starter("back-next");
+    let reference = Course::toy("back-next-reference").read(LIB);
+    let with_own = |stage: &str| {
+        let without_markers = cut_some(&reference, Cut::Gate, &|id| id.starts_with(stage)).unwrap();
+        let lines = without_markers.split_inclusive('\n');
+        mine.write(LIB, &String::from_iter(lines.filter(|line| !line.contains("hole::gate("))));
+    };
+    with_own("1.");
+    mine.grade(&["1"]).ends(0).says(OFFER);
+    mine.grade(&[]).ends(0).says(OFFER);
+    // A student who has only begun late is not sent back.
+    with_own("2.");
+    mine.grade(&[]).ends(0).says(NO_POINTS).omits("To write it, too");
+}
+
+#[test]
 fn no_command_calls_solved_code_the_students() {
     let (clone, mine) = begun("solved-commands", "start");
     mine.grade(&["list"]).ends(0).says(NO_POINTS);
     mine.grade(&["pack"]).ends(0).says("note: stage 1 came solved.");
     mine.grade(&["solution", "1.get"]).ends(0).says("stored_under_this_key.cloned()");
-    mine.grade(&["solution", "2.scan"]).ends(2).complains("name another folder with --reference");
+    mine.grade(&["solution", "2.scan"])
+        .ends(2)
+        .complains("name your clone of the course with --reference");
     mine.grade(&["bughunt", "--to", "../hunt"]).ends(0).says("one bug, in stage 1");
     mine.grade(&["reset", "--all"]).ends(0).says("you have written no hole of 2.");
 

@@ -57,7 +57,9 @@ fn a_students_work_survives_a_newer_release() {
     let ran = old.grade(&["upgrade", &newer, "--dry-run"]);
     ran.ends(0)
         .says("Upgrade from course 0.0.1 to course 0.0.2.")
-        .says("Merged: these files have your changes and the changes of the course: kv/src/lib.rs")
+        .says(
+            "Merged: these files keep their code, and get the changes of the course: kv/src/lib.rs",
+        )
         .says("Nothing was changed: this was a dry run.");
     assert!(before == everything(&old), "a dry run changed something");
 

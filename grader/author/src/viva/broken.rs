@@ -149,8 +149,8 @@ fn question(exam: &Exam<'_>, own: &Own<'_>, condition: &Condition, red: &Red) ->
     ];
     answer.extend(outcome.facts.iter().map(|fact| format!("- {fact}")));
     answer.push(
-        "That test may show only a side effect. A full answer says that the cases which this line \
-         should stop now pass, or the reverse, and what follows from that."
+        "That test may show only a side effect. A full answer says which cases now take the wrong \
+         branch, and what follows from that."
             .into(),
     );
     Question {

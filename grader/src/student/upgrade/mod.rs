@@ -42,7 +42,7 @@ pub fn render(plan: &Plan) -> String {
             files.iter().for_each(|file| text += &format!("  {file}\n"));
         }
     };
-    block("Merged: these files have your changes and the changes of the course:", &plan.merged);
+    block("Merged: these files keep their code, and get the changes of the course:", &plan.merged);
     block("Replaced, although you had changed them (copies are kept):", &plan.replaced);
     block("Kept: the course no longer has these files, but you had changed them:", &plan.kept);
     if !plan.conflicts.is_empty() {

@@ -74,6 +74,7 @@ impl Walk {
         }
         let last = self.at_home("--plain", 0);
         has(&last, &["18.0/18", "All stages that did not come solved are done.", "ending.md"]);
+        has(&last, &["Stage 4A is done", "Stage 4B is done", "Stage 4C is done"]);
         let tried = self.at_home("try", 0);
         has(&tried, &["Your code as a cluster with transactions", "came solved: "]);
         let own = tried.lines().filter_map(|line| line.split_once("your code: "));
@@ -148,6 +149,7 @@ impl Walk {
         let no_points = format!("No points for {STILL_SOLVED},");
         let graded = self.at_home("2aa 4", 0);
         has(&graded, &["Stage 2AA is done: 7 points.", "25.0/25", &no_points]);
+        has(&graded, &["To write it, too: cargo grade reset 2ab"]);
         has(&self.at_home("list 2ab", 0), &["no points", "came solved  (about"]);
         has(&self.at_home("counts", 0), &["stages 2AB and 2AC came solved"]);
     }
