@@ -135,6 +135,7 @@ pub struct TestScore {
     /// The verdict on the reference's earlier projects, with the public seeds.
     pub ours: Verdict,
     /// The same with the hidden seeds, if there are any and the test passed with the public ones.
+    /// Absent for a test of every small case, which runs only once.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub hidden: Option<Verdict>,
     /// The verdict on the student's own earlier projects. Absent if the stage depends on none.

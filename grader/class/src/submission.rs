@@ -28,7 +28,7 @@ use anyhow::Result;
 use grader::grading::grade::Programs;
 use grader::grading::report::progress::Progress;
 use grader::grading::run::{HANGING, Job, Runner};
-use grader::grading::verdict::{Outcome, Status};
+use grader::grading::verdict::{Outcome, Status, tries_every_case};
 use grader::model::course::{Stage, Test};
 use grader::model::tree::Files;
 
@@ -249,8 +249,10 @@ impl Grading<'_> {
         }
         let hidden = &self.conditions.hidden_seeds;
         if !hidden.is_empty() {
-            let green: Vec<usize> =
+            let mut green: Vec<usize> =
                 (0..tests.len()).filter(|at| found.tests[*at].ours.passed()).collect();
+            // These long tests would go through the same cases again with each seed.
+            green.retain(|at| !tries_every_case(&tests[*at].name));
             let again: Vec<&Test> = green.iter().map(|at| tests[*at]).collect();
             let outcomes = self.run(stage, ready, &again, &|_| hidden.clone(), ", hidden seeds");
             for (at, outcome) in green.into_iter().zip(&outcomes) {

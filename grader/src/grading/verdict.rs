@@ -130,7 +130,7 @@ pub const LINE: &str = "{\"tinykv_verdict\":";
 const STORM: u64 = 1000;
 
 /// Returns true if a test checks a contract on every small case.
-pub(crate) fn tries_every_case(test: &str) -> bool {
+pub fn tries_every_case(test: &str) -> bool {
     test.contains("::cases::")
 }
 

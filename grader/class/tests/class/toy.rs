@@ -171,6 +171,28 @@ fn hidden_seeds_weigh_a_tenth() {
 }
 
 #[test]
+fn a_test_of_every_small_case_gets_no_hidden_seeds() {
+    const FILES: [&str; 4] = [
+        "course/grader/course.toml",
+        "course/kv-suite/src/bin/kv-judge.rs",
+        "course/kv-suite/src/lib.rs",
+        "course/kv/tests/main.rs",
+    ];
+    let Some(_alone) = can_make_rooms() else { return };
+    let class = Class::new();
+    for file in FILES {
+        class.replace(file, "stage1::get::an_absent", "stage1::cases::an_absent");
+    }
+    class.hand_in("ada", &class.reference);
+    class.grade(&["--hidden-seeds", "123456"]).ends(0);
+    let score = class.score("ada");
+    let once = score.stages[0].tests.iter().filter(|test| test.hidden.is_none());
+    let names: Vec<&str> = once.map(|test| test.name.as_str()).collect();
+    assert_eq!(names, ["stage1::cases::an_absent_key_has_no_value"]);
+    assert_eq!(score.points, 10.0);
+}
+
+#[test]
 fn a_stage_that_does_not_compile_is_replaced_by_the_starter() {
     let Some(_alone) = can_make_rooms() else { return };
     // Put the second stage of the toy course into its own file.
