@@ -117,7 +117,7 @@ impl Intake {
         let mut found = Accepted { sources, notes, flags, solved };
         if let stages @ [_, ..] = &found.solved.among(&self.scored)[..] {
             found.flags.push(format!(
-                "{} came solved, from a checkpoint, so the instructor must decide whether that code earns points",
+                "{} came solved, from a checkpoint, so the points for that code are the instructor's decision",
                 name_stages(stages)
             ));
         }

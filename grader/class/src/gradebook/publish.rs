@@ -281,7 +281,8 @@ impl Plan<'_> {
             say(&format!("review: {}: {}\n", score.id, printable(&score.reasons().join("; "))));
             if let Some(number) = proposal.filter(|_| self.target.is_some()) {
                 say(&format!(
-                    "  The cell is unchanged. If the score is right, write `accept {number:.2}` for --override.\n"
+                    "  The cell is unchanged. If the score is right, write `accept {number:.2}` for --override.\n  \
+                     docs/src/rosters.md, \"End a review\", shows that file, and how to give another score.\n"
                 ));
             }
         }

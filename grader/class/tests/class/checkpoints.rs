@@ -7,7 +7,7 @@ use grader::model::workspace::Workspace;
 
 use crate::support::{Class, LIB};
 
-const FLAG: &str = "stage 1 came solved, from a checkpoint, so the instructor must decide whether that code earns points";
+const FLAG: &str = "stage 1 came solved, from a checkpoint, so the points for that code are the instructor's decision";
 
 /// Returns `files` with this text as the student's source.
 fn with(files: &Files, source: &str) -> Files {
