@@ -126,7 +126,8 @@ fn blocks(
     }
     if found.is_empty() {
         bail!(
-            "{} does not contain the solution of {}: that hole is open there, or it is another release; name your clone of the course with --reference, or a later checkpoint",
+            "{} does not contain the solution of {}: that hole is open there, or it is another \
+             release; name your clone of the course with --reference, or a later checkpoint",
             source.root.display(),
             hole.id
         );
