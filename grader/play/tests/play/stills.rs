@@ -182,7 +182,8 @@ fn a_game_that_plays_by_itself_tells_only_what_matters() {
     let mut page = Page::of_book();
     page.visit("live.html#script=nodes+3");
     let moves = page.watch(20);
-    assert_readable(&moves);
+    let news = moves.windows(2).filter(|pair| pair[0]["caption"] != pair[1]["caption"]);
+    assert!(news.count() >= 2, "{moves:?}");
     for pair in moves.windows(2) {
         let question = json!({ "request": { "script": pair[1]["script"] } });
         let picture = page.0.eval(&format!("ask({question})"))["board"]["picture"].take();
