@@ -64,6 +64,11 @@ impl Latches {
         drop(queues);
         Acquire(Some(LatchGuard { queues: self.queues.clone(), ticket, keys }))
     }
+
+    /// Returns the number of keys whose latch is held or requested.
+    pub fn held(&self) -> usize {
+        lock(&self.queues).by_key.len()
+    }
 }
 
 fn lock(queues: &Mutex<Queues>) -> MutexGuard<'_, Queues> {

@@ -25,6 +25,17 @@
 //! and one-phase commits wait. The component that watches leadership calls [`Concurrency::unsync`]
 //! and [`Concurrency::sync`].
 //!
+//! # A write with an unknown outcome
+//!
+//! Such a write may still land, so a read that finds neither lock could miss it. A single store
+//! therefore keeps the memory lock, until another write changes the key's lock.
+//!
+//! A store of a cluster must not do so. The next write of that key goes to another leader, so
+//! nothing would remove the lock, and it would block scans and garbage collection for good. Nor does
+//! that store need the lock. A leader waits for its entry as long as it leads, so the outcome is
+//! unknown only after its leadership has ended, and with it the reads. If the store is elected
+//! again, it serves no read before all older entries are decided. See [`Concurrency::in_cluster`].
+//!
 //! # The safe point
 //!
 //! Garbage collection removes versions that only reads below the *safe point* could see, so such
@@ -42,9 +53,8 @@
 //!   highest timestamp that the oracle can have issued. The oracle's time can jump, so a request
 //!   with a timestamp above the horizon first asks the oracle (see `oracle`).
 //! - A memory lock exists from the moment that its `min_commit_ts` is chosen until the write is in
-//!   the storage or has definitely failed. If the outcome of the write is unknown, the memory lock
-//!   stays. It is removed when another write changes the key's lock, or when this store becomes the
-//!   leader of the key's range again.
+//!   the storage, has definitely failed, or can no longer be missed by a read of this store.
+//! - In a cluster, no memory lock outlives its request.
 
 mod oracle;
 
@@ -71,6 +81,8 @@ pub struct Concurrency {
 
 #[derive(Default)]
 struct State {
+    /// See [`Concurrency::in_cluster`].
+    is_in_cluster: bool,
     max_ts: TimeStamp,
     /// See [`Concurrency::raise_horizon`].
     horizon: Option<TimeStamp>,
@@ -114,6 +126,15 @@ impl Concurrency {
     /// Creates the state of a new store: no reads, no locks, and every region in sync.
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// Works like [`Concurrency::new`], but never keeps a memory lock after its request.
+    ///
+    /// The storage must keep this promise, as a replicated one does: after it has reported an unknown
+    /// outcome, it opens no reader for that write's keys until the outcome is decided.
+    pub fn in_cluster() -> Self {
+        let state = State { is_in_cluster: true, ..State::default() };
+        Concurrency { state: Arc::new(Mutex::new(state)) }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -226,7 +247,7 @@ impl Concurrency {
     ///
     /// These locks belong to writes of an earlier term whose outcome was unknown. Their outcome is
     /// decided now: either the storage shows the write to every reader of the new term, or it will
-    /// never happen.
+    /// never happen. [`Concurrency::in_cluster`] keeps no such locks, and needs no such call.
     pub fn forget(&self, start: &[u8], end: &[u8]) {
         self.state().locks.retain(|key, _| {
             let position = encode(key);
@@ -329,6 +350,18 @@ impl Concurrency {
         Err(KeyError { abort, ..Default::default() }.into())
     }
 
+    /// Returns the number of memory locks.
+    #[cfg(feature = "server")]
+    pub(crate) fn memory_locks(&self) -> usize {
+        self.state().locks.len()
+    }
+
+    /// Returns the number of regions that are not in sync.
+    #[cfg(feature = "server")]
+    pub(crate) fn unsynced_regions(&self) -> usize {
+        self.state().unsynced.len()
+    }
+
     /// Removes the memory lock of `key`, because the storage now has a newer state of its lock.
     pub(crate) fn settle(&self, key: &[u8]) {
         self.state().locks.remove(key);
@@ -358,9 +391,12 @@ impl MemoryLocks {
         self.min_commit_ts
     }
 
-    /// Keeps the locks in memory, because the outcome of the write is unknown.
+    /// Keeps the locks in memory, because the outcome of the write is unknown. A store
+    /// [in a cluster](Concurrency::in_cluster) releases them instead.
     pub fn keep(mut self) {
-        self.keys.clear();
+        if !self.concurrency.state().is_in_cluster {
+            self.keys.clear();
+        }
     }
 }
 

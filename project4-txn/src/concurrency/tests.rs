@@ -71,6 +71,16 @@ fn a_new_leadership_forgets_earlier_promises() {
     }
 }
 
+/// In a cluster, the key's next write goes to another leader, so a kept lock would stay forever.
+#[test]
+fn a_store_of_a_cluster_keeps_no_lock_after_its_request() {
+    let concurrency = Concurrency::in_cluster();
+    let locks = concurrency.promise(ts(11), lock(), [KEY]);
+    assert!(!may_read(&concurrency, 20), "the write is under way");
+    locks.keep();
+    assert!(may_read(&concurrency, 20));
+}
+
 /// Only the lock is dropped, not the timestamps. Commit timestamps after the change are still above
 /// all earlier reads.
 #[test]

@@ -16,7 +16,7 @@ use super::measured::{self, Measured};
 use super::regions::Regions;
 use super::remote_regions::AllRegions;
 use super::tracked::Tracker;
-use super::{TokioTimer, TxnService, Watch, deadlocks, gc, horizon};
+use super::{TokioTimer, TxnService, Watch, deadlocks, gc, held, horizon};
 use crate::{Concurrency, TimeStamp, TxnApi};
 
 /// Starts a store of a cluster. It is project 3's store, with raw and transactional calls. `pages`
@@ -40,7 +40,7 @@ pub async fn start_store_with_options(
     options: &Options,
     pages: impl FnOnce(Watch) -> Router,
 ) -> Result<StoreServer, AnyError> {
-    let concurrency = Concurrency::new();
+    let concurrency = Concurrency::in_cluster();
     let leaderships = Leaderships::new(concurrency.clone());
     let observer = Box::new(leaderships.clone());
     let data = settings.data.clone();
@@ -64,8 +64,10 @@ fn serve(
     let storage = tracker.track(replicated.clone());
     let latches = Latches::new();
     let raw = RawApi::new(storage.clone(), latches.clone(), Arc::new(SystemClock));
-    let txn = TxnApi::new(storage, latches, concurrency.clone(), Arc::new(TokioTimer))
+    let txn = TxnApi::new(storage, latches.clone(), concurrency.clone(), Arc::new(TokioTimer))
         .with_elsewhere(Arc::new(AllRegions::new(pd.clone())));
+    held::register(&registry, &concurrency, latches, txn.lock_waits().clone())
+        .expect("a store's registry is its own");
     if !pd.is_raw_only() {
         tokio::spawn(task(leaderships.clone().synchronise(pd.clone(), stop.clone())));
         concurrency.set_oracle(pd.clone());

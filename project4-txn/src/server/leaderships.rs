@@ -114,10 +114,10 @@ impl PeerObserver for Leaderships {
         if before.is_some_and(|before| before.term == view.term) {
             return;
         }
-        state.fresh.insert(region.id, view.term);
-        drop(state);
+        // This comes first. `synchronise` may take a fresh region at any moment, and it would never
+        // sync that region again after a late `unsync`.
         self.concurrency.unsync(region.id, view.term);
-        self.concurrency.forget(&region.start_key, &region.end_key);
+        state.fresh.insert(region.id, view.term);
         self.begun.notify_one();
     }
 }

@@ -17,6 +17,7 @@
 //! - `overlooked`: repeats the errors that an official client would take for an answer.
 //! - `portions`: scans and batch gets with large answers.
 //! - `measured`: the duration of client calls.
+//! - `held`: gauges for what requests and leaderships hold in memory.
 //! - [`Watch`]: the state of a running store, for the dashboard and for debugging.
 //! - [`Playground`]: a scheduler and some stores in one process, for `tinykv playground`.
 //! - [`Solo`]: one store on one disk without a Raft log, with project 1's PD, for `tinykv
@@ -26,12 +27,13 @@
 //! - [`TokioTimer`]: timers for the handlers.
 //!
 //! To use another storage, create a [`TxnApi`](crate::TxnApi) over it and pass that to the service.
-//! If its leadership can change, keep a clone of the [`Concurrency`](crate::Concurrency) and report
-//! the changes to it.
+//! If its leadership can change, use [`Concurrency::in_cluster`](crate::Concurrency::in_cluster),
+//! and report the changes to a clone of it.
 
 mod cluster;
 mod deadlocks;
 mod gc;
+mod held;
 mod horizon;
 mod last_timestamp;
 mod leaderships;

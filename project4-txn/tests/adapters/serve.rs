@@ -76,7 +76,6 @@ impl PeerObserver for Observer {
         if before.is_none_or(|before| before.term != view.term) {
             led.fresh.insert(region.id, view.term);
             self.concurrency.unsync(region.id, view.term);
-            self.concurrency.forget(&region.start_key, &region.end_key);
         }
     }
 }
@@ -101,7 +100,7 @@ pub struct Served {
 
 impl Service for Served {
     fn new(seed: u64) -> Self {
-        let (queue, concurrency) = (Arc::<RequestQueue>::default(), Concurrency::new());
+        let (queue, concurrency) = (Arc::<RequestQueue>::default(), Concurrency::in_cluster());
         let time = ManualTime::default();
         let storage = Arc::new(RaftStorage::new(Slot(queue.clone())));
         let timer = Arc::new(time.clone());

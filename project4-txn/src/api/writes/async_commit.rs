@@ -3,7 +3,8 @@
 //!
 //! The timestamp must be above every read that the store has served. And until the prewrite is in
 //! the storage, no later read may miss it. So the handler takes memory locks together with the
-//! timestamp, and keeps them if the outcome of the write is unknown.
+//! timestamp. If the outcome of the write is unknown, a single store keeps them; see
+//! [`concurrency`](crate::concurrency).
 
 use proto::kvrpcpb::{
     CheckSecondaryLocksRequest, CheckSecondaryLocksResponse, Context, PrewriteRequest,
