@@ -29,6 +29,10 @@ use crate::membership::MembershipNode;
 /// Ticks between two warnings about too many uninitialized peers.
 const COMPLAINS: u64 = 600;
 
+/// A sleeping peer asks whether it is still a member this many times less often than one without a
+/// leader.
+const SLEEPY: u64 = 6;
+
 /// Returns true if a message may be the first one to a new peer: a vote request, or a heartbeat of
 /// a leader that does not know the peer's log yet.
 pub(super) fn is_first_word(message: &RaftMessage) -> bool {
@@ -300,12 +304,18 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     /// Asks the other members whether our peer is still a member, if it has had no leader for a
-    /// long time.
+    /// long time. A sleeping peer asks, too, because it may have slept through its removal.
     pub(super) fn ask_whether_stale(&mut self, region: u64) {
         let every = self.config.stale_ticks;
         let Some(replica) = self.replicas.get(&region) else { return };
         let leaderless = replica.peer.leaderless();
-        if every > 0 && leaderless > 0 && leaderless.is_multiple_of(every) {
+        let is_due = if replica.sleep.asleep() {
+            // The region's id spreads the questions over time.
+            self.ticks.wrapping_add(region).is_multiple_of(every.saturating_mul(SLEEPY))
+        } else {
+            leaderless > 0 && leaderless.is_multiple_of(every)
+        };
+        if every > 0 && is_due {
             self.ask_others(region);
         }
     }
@@ -326,11 +336,14 @@ impl<N: MembershipNode> MultiStore<N> {
         let mut others: Vec<Member> =
             here.peers.iter().chain(replica.peer.strangers()).copied().collect();
         others.retain(|other| other.store_id != me.store_id);
+        // The usual question would wake its receivers. So a sleeping peer only says that it sleeps.
+        let kind = if replica.sleep.asleep() {
+            ExtraMessageType::MsgHibernateResponse
+        } else {
+            ExtraMessageType::MsgCheckStalePeer
+        };
         for other in others {
-            let extra = ExtraMessage {
-                r#type: ExtraMessageType::MsgCheckStalePeer.into(),
-                ..Default::default()
-            };
+            let extra = ExtraMessage { r#type: kind.into(), ..Default::default() };
             let from_peer = Some(me);
             let question = RaftMessage { extra_msg: Some(extra), from_peer, ..Default::default() };
             self.outbox.push(Effect::Send(Box::new(RaftMessage {
@@ -348,6 +361,11 @@ impl<N: MembershipNode> MultiStore<N> {
         match kind {
             Some(ExtraMessageType::MsgCheckStalePeer) => self.answer_stale(message),
             Some(ExtraMessageType::MsgRegionWakeUp) => self.wake(message.region_id),
+            Some(ExtraMessageType::MsgHibernateResponse) => {
+                if !self.tell_if_removed(message) {
+                    self.hear_sleep(message);
+                }
+            }
             Some(_) => self.hear_sleep(message),
             None => {}
         }
@@ -356,20 +374,27 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Answers a peer that asks whether it is still a member. Only a store that knows of its
     /// removal answers.
     fn answer_stale(&mut self, message: &RaftMessage) {
-        let Some(from) = message.from_peer else { return };
+        if !self.tell_if_removed(message) {
+            // Our peer may be asleep while its leader has failed.
+            self.wake(message.region_id);
+        }
+    }
+
+    /// Tells the sender of its removal, if this store knows of it. Returns true if it did.
+    fn tell_if_removed(&mut self, message: &RaftMessage) -> bool {
+        let Some(from) = message.from_peer else { return false };
         let known = match self.replicas.get(&message.region_id) {
             Some(replica) if replica.is_initialised() => replica.region().clone(),
             _ => match self.tombstones.get(&message.region_id) {
                 Some(dead) if knows_members(dead) => dead.clone(),
-                _ => return,
+                _ => return false,
             },
         };
         let newer = known.region_epoch.map_or(0, |epoch| epoch.conf_ver) > conf_ver(message);
-        if newer && !known.peers.iter().any(|member| member.id == from.id) {
+        let is_removed = newer && !known.peers.iter().any(|member| member.id == from.id);
+        if is_removed {
             self.tell_removed(&known, from);
-        } else {
-            // Our peer may be asleep while its leader has failed.
-            self.wake(message.region_id);
         }
+        is_removed
     }
 }

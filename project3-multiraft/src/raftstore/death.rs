@@ -15,6 +15,7 @@
 use proto::metapb::{Region, RegionEpoch};
 use proto::raft_serverpb::PeerState;
 use raftkv::log_store::LogOp;
+use raftkv::observer::PeerView;
 use raftkv::peer_storage::put_region;
 
 use super::{Job, MultiStore};
@@ -63,11 +64,17 @@ impl<N: MembershipNode> MultiStore<N> {
         // END SOLUTION
     }
 
-    /// Removes a peer from the store's memory, and answers all requests that wait for it.
+    /// Removes a peer from the store's memory, and answers all requests that wait for it. The
+    /// observers learn that it does not lead.
     pub(super) fn close_peer(&mut self, region: u64) {
         let Some(mut replica) = self.replicas.remove(&region) else { return };
         if replica.peer.status().leader_id != raftcore::NOBODY {
             self.upkeep.closed_follower = Some((region, self.ticks));
+        }
+        // A leader may be destroyed before it has stepped down.
+        if let Some(told) = replica.told.take() {
+            let view = PeerView { is_leader: false, leader: None, ..told };
+            self.observers.iter_mut().for_each(|observer| observer.changed(&view));
         }
         replica.peer.close(&mut self.round);
         while let Some((_, request)) = replica.retries.pop() {

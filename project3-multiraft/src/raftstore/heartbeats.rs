@@ -168,6 +168,9 @@ impl<N: MembershipNode> MultiStore<N> {
             splits: Some(splits),
             ..Default::default()
         };
+        // The patrol also measures sleeping regions. A sleeping leader would not send the entry again
+        // if it was lost.
+        self.wake(asked.id);
         self.command(header, admin);
     }
 }

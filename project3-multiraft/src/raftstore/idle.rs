@@ -16,6 +16,8 @@
 //!   has failed. So *stores* send each other liveness messages, one for each pair of stores instead
 //!   of one for each region. If a store is silent for too long, every sleeping region whose leader
 //!   is there wakes.
+//! - **Timers that end something keep running.** A sleeping region releases an unused snapshot,
+//!   repeats the request for a split, and finds out if its peer here was removed.
 //! - **A failed store does not keep regions awake**; see [`absent`].
 
 mod absent;
@@ -296,3 +298,6 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -141,6 +141,8 @@ pub(crate) mod raw_splits;
 mod replica;
 mod round;
 mod route;
+#[cfg(test)]
+mod scene;
 #[cfg(feature = "server")]
 pub mod server;
 mod sizes;
@@ -314,18 +316,20 @@ impl<N: MembershipNode> MultiStore<N> {
         let regions: Vec<u64> = self.replicas.keys().copied().collect();
         for region in regions {
             let Some(replica) = self.replicas.get_mut(&region) else { continue };
-            if replica.sleep.asleep() {
-                self.tick_heartbeat(region);
-                continue;
+            let is_awake = !replica.sleep.asleep();
+            if is_awake {
+                replica.peer.tick(self.now, &mut self.round)?;
+                self.busy.insert(region);
             }
-            replica.peer.tick(self.now, &mut self.round)?;
-            self.busy.insert(region);
+            // A timer that ends something also runs in a sleeping region, which may never wake.
             self.tick_transfers(region);
-            self.truncate_log(region, self.config.gc);
+            if is_awake {
+                self.truncate_log(region, self.config.gc);
+            }
             self.tick_heartbeat(region);
             self.tick_split(region);
             self.ask_whether_stale(region);
-            if self.config.sleep_ticks > 0 {
+            if is_awake && self.config.sleep_ticks > 0 {
                 self.wake_leader(region);
                 self.tick_sleep(region);
                 self.sleep_despite_absent_members(region);

@@ -26,13 +26,14 @@ pub fn tests<const PROJECT: u8>() -> Vec<Test<Cluster>> {
             the_orders_of_a_foreign_scheduler_have_no_effect,
             splits_catch_up_when_the_scheduler_is_back,
             regions_sleep_while_a_store_is_away,
+            a_peer_that_sleeps_through_its_removal_is_destroyed,
         ));
     }
     tests
 }
 
 /// Runs the world until `goal` is reached, and fails if that takes longer than `span`.
-fn reach(
+pub fn reach(
     world: &mut World<'_, '_>,
     span: Micros,
     goal: &str,
@@ -180,5 +181,27 @@ fn regions_sleep_while_a_store_is_away(run: &mut Run<'_, Cluster>, project: u8) 
         group.world.heal(fault?)?;
     }
     reach(&mut group.world, 7 * SECOND, "the return of the store", |w| has_caught_up(w, victim))?;
+    group.finish()
+}
+
+/// A removed peer gives up its data and its range, although no message about its region wakes it.
+fn a_peer_that_sleeps_through_its_removal_is_destroyed(
+    run: &mut Run<'_, Cluster>,
+    project: u8,
+) -> Outcome {
+    let mut group = Group::start_with(run, project, |config| config.sleep_ticks = 10)?;
+    group.world.run_for(3 * SECOND)?;
+    let (victim, who) = (group.victim, Who::Node(group.victim));
+    let away = [Fault::Isolate(who), Fault::Pause(who)].map(|fault| group.world.fault(fault, None));
+    let pd = group.pd.clone();
+    // After the split, region 1 has the last keys.
+    pd.borrow_mut().add_goal(b"z", Goal::Remove(victim));
+    reach(&mut group.world, 10 * SECOND, "the removal", |_| pd.borrow().is_content())?;
+    group.world.run_for(SECOND)?;
+    for fault in away {
+        group.world.heal(fault?)?;
+    }
+    let is_gone = |world: &World<'_, '_>| world.view(victim, 1).is_none();
+    reach(&mut group.world, 15 * SECOND, "the end of the removed peer", is_gone)?;
     group.finish()
 }

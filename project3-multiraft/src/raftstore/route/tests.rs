@@ -1,55 +1,29 @@
 //! The regions in an `EpochNotMatch`, on a store that is the only member of each.
 
-use std::sync::Arc;
-
-use proto::metapb::{Peer, Region, RegionEpoch};
+use proto::metapb::RegionEpoch;
 use proto::pdpb::SplitId;
 use proto::raft_cmdpb::RaftRequestHeader;
 use raftkv::Refusal;
 use raftkv::callback::callback;
-use raftkv::log_store::{LogStore, RedbLog};
-use raftkv::store::{Request, answer};
-use standalone::engine::{Engine, Options};
+use raftkv::store::Request;
 
 use super::MAX_NEW_REGIONS;
-use crate::membership::Node;
+use crate::raftstore::Config;
 use crate::raftstore::keys::encode;
-use crate::raftstore::{Config, Effect, Store};
+use crate::raftstore::scene::{Scene, region};
 
 /// The id of the region that is split, `[g, t)`. Regions 6 and 8 are its neighbours.
 const PARENT: u64 = 7;
 /// The id of the first new region.
 const NEW: u64 = 100;
 
-struct Scene {
-    store: Store,
-    kv: Engine,
-    log: Arc<dyn LogStore>,
-}
-
-fn region(id: u64, start: &str, end: &str, version: u64) -> Region {
-    Region {
-        id,
-        start_key: encode(start.as_bytes()).into(),
-        end_key: encode(end.as_bytes()).into(),
-        region_epoch: Some(RegionEpoch { conf_ver: 1, version }),
-        peers: vec![Peer { id: 10 + id, store_id: 1, ..Peer::default() }],
-    }
-}
-
 impl Scene {
     /// Starts a store with three regions, and splits the middle one at these keys.
     fn split_at(keys: &[String]) -> Self {
-        let memory = || Engine::in_memory(&Options::default()).unwrap();
-        let kv = memory();
-        let log: Arc<dyn LogStore> = Arc::new(RedbLog::new(memory()));
         let parent = region(PARENT, "g", "t", 3);
         let mut config = Config::new(1, 1);
         config.first_regions = vec![region(6, "a", "g", 3), parent.clone(), region(8, "t", "z", 9)];
-        let store = Store::open(&kv, log.clone(), config, Node::new, 0).unwrap();
-        let mut scene = Scene { store, kv, log };
-        scene.store.campaign(PARENT).unwrap();
-        scene.settle();
+        let mut scene = Scene::leading(PARENT, config);
 
         let at = keys.iter().map(|key| encode(key.as_bytes()).into());
         scene.store.ask_for_split(PARENT, at.collect());
@@ -57,33 +31,6 @@ impl Scene {
         scene.store.split_ids(&parent, ids.take(keys.len()).collect());
         scene.settle();
         scene
-    }
-
-    fn settle(&mut self) {
-        loop {
-            let effects = self.store.poll().unwrap();
-            if effects.is_empty() && !self.store.has_work() {
-                return;
-            }
-            for effect in effects {
-                self.carry_out(effect);
-            }
-        }
-    }
-
-    fn carry_out(&mut self, effect: Effect) {
-        match effect {
-            Effect::WriteLog(write) => {
-                self.log.commit(&write.batch).unwrap();
-                self.store.log_written(write.id).unwrap();
-            }
-            Effect::WriteKv(write) => {
-                write.run(&self.kv).unwrap();
-                self.store.kv_written().unwrap();
-            }
-            Effect::Answer(given) => answer(given, &self.kv).unwrap(),
-            _ => {}
-        }
     }
 
     /// Reads with the epoch from before the split, and returns the ids of the regions in the error.

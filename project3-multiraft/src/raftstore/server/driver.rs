@@ -7,6 +7,7 @@ use proto::metapb::{Peer, Region};
 use proto::pdpb::{RegionHeartbeatResponse, SplitId, StoreReport};
 use proto::raft_serverpb::RaftMessage;
 use raftkv::log_store::LogStore;
+use raftkv::node::RaftNode as _;
 use raftkv::peer::Micros;
 use raftkv::pipeline::Action;
 use raftkv::server::{self, Done, Driven, Executor, Input, TIMEOUT, Transport};
@@ -203,6 +204,8 @@ impl Driver {
             self.metrics.size.with_label_values(&["available"]).set(available.cast_signed());
         }
         counts.unsplittable = self.store.unsplittable();
+        let held = self.store.peers().filter(|(_, peer)| peer.node().storage().holds_snapshot());
+        self.metrics.held.set(i64::try_from(held.count()).unwrap_or(i64::MAX));
         for (region, peer) in self.store.peers() {
             counts.regions += 1;
             counts.leaders += usize::from(peer.status().is_leader());

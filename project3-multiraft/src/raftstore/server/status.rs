@@ -34,6 +34,8 @@ pub(super) struct Metrics {
     /// 1 while the store is short of space.
     pub(super) short: IntGauge,
     pub(super) size: IntGaugeVec,
+    /// The number of built snapshots that are kept, whether they are being sent or not.
+    pub(super) held: IntGauge,
     /// The time that a request has waited for the loop.
     pub(super) propose: Histogram,
     /// The number of requests, by kind.
@@ -94,10 +96,13 @@ impl Metrics {
         all.0.register(Box::new(stuck.clone()))?;
         let short = IntGauge::new("multiraft_disk_short", "1 while new values are refused.")?;
         all.0.register(Box::new(short.clone()))?;
+        let held = IntGauge::new("multiraft_snapshots_held", "Built snapshots that are kept.")?;
+        all.0.register(Box::new(held.clone()))?;
         Ok(Metrics {
             store,
             stuck,
             short,
+            held,
             size: all.gauge("tikv_store_size_bytes", "Space on the disk.", "type")?,
             regions: all.gauge("tikv_raftstore_region_count", "Peers on this store.", "type")?,
             sleepers: all.gauge(
