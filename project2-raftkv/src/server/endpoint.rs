@@ -1,15 +1,25 @@
-//! The client side of encrypted connections, for every program that calls a store or a scheduler.
+//! The client side of connections, for every program that calls a store or a scheduler.
+
+use std::time::Duration;
 
 use standalone::server::Security;
 use tonic::transport::{Endpoint, Error};
 
-/// Returns the endpoint of a server at this address, which is `host:port`. The caller sets its time
-/// limits, and connects.
+/// The silence after which a connection with open calls sends a ping, and the time limit for the
+/// answer.
+pub(super) const PING: Duration = Duration::from_secs(5);
+
+/// Returns the endpoint of a server at this address, which is `host:port`. The caller sets its other
+/// time limits, and connects.
+///
+/// A connection breaks if a ping gets no answer. Otherwise one that has lost its packets would stay
+/// in use after the network has healed, and TCP may wait for minutes before it sends again.
 ///
 /// # Errors
 /// The address is invalid, or the certificates cannot be used.
 pub fn endpoint(address: &str, security: &Security) -> Result<Endpoint, Error> {
-    protect(Endpoint::from_shared(security.url(address))?, security)
+    let endpoint = Endpoint::from_shared(security.url(address))?;
+    protect(endpoint.http2_keep_alive_interval(PING).keep_alive_timeout(PING), security)
 }
 
 #[cfg(feature = "tls")]

@@ -33,7 +33,7 @@ use tonic::metadata::MetadataMap;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
-use super::endpoint::endpoint;
+use super::endpoint::{PING, endpoint};
 use super::frames::Frames;
 use super::inputs::{Input, Inputs};
 use super::service::RECEIVER;
@@ -54,9 +54,6 @@ const BACK_OFF: (Duration, Duration) = (Duration::from_millis(50), Duration::fro
 
 /// The time limit for connecting.
 const CONNECT: Duration = Duration::from_secs(1);
-
-/// The interval of the pings on a connection for messages, and the time limit for their answers.
-const PING: Duration = Duration::from_secs(5);
 
 /// A snapshot is given up after a whole interval of this length in which no chunk has left.
 const STALLED: Duration = Duration::from_secs(60);

@@ -2,6 +2,7 @@
 //! `schedulers/names.rs` has the same for the members of a scheduler.
 
 use std::process::Stdio;
+use std::sync::{Arc, Mutex};
 
 use interop::cluster::Cluster;
 use interop::pd::{Pd, connect};
@@ -9,10 +10,11 @@ use interop::wait::until;
 use proto::errorpb::StoreNotMatch;
 use proto::kvrpcpb::{Context, Mutation, Op, PessimisticLockRequest, RawGetRequest};
 use proto::metapb::Peer;
+use proto::pdpb::GetRegionRequest;
 use proto::tikvpb::tikv_client::TikvClient;
 use tokio::task::block_in_place;
 
-use super::relay::{Fault, Relay};
+use super::relay::{Fault, MARKER, Relay};
 use crate::cli::playground::running::tinykv;
 use crate::clients::go_clients::Servers;
 
@@ -107,4 +109,22 @@ async fn the_search_for_deadlocks_connects_again_after_it_has_reached_the_wrong_
     }
     let warnings = cluster.said(leader).matches("another store has answered").count();
     assert_eq!(warnings, 1, "{}", cluster.said(leader));
+}
+
+/// The relay drops all packets of one connection, as a router does that has forgotten it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_replaces_a_silent_connection_to_its_scheduler() {
+    let cluster = Cluster::tinykv(1, &[], &[]);
+    let silence = Fault::LoseAnswer(Arc::new(Mutex::new(Some(Arc::default()))));
+    let relay = Relay::start("127.0.0.1:0", &cluster.pd()[0], silence).await;
+    let pd = multiraft::raftstore::server::Pd::connect(&relay.address).await.unwrap();
+    until("a timestamp", async || txn::server::timestamp(&pd).await.ok()).await;
+    assert_eq!(relay.connections(), 1);
+
+    let header = Some(pd.header());
+    let marked = GetRegionRequest { header, region_key: MARKER.into(), ..Default::default() };
+    let call = async || Some(pd.call(async |pd| pd.get_region(marked.clone()).await).await);
+    assert!(until("the end of a call without an answer", call).await.is_err());
+    until("a timestamp on a new connection", async || txn::server::timestamp(&pd).await.ok()).await;
+    assert_eq!(relay.connections(), 2);
 }
