@@ -19,9 +19,12 @@ use super::region::{RegionInfo, is_voter};
 /// - A needed voter stays until another store takes its place, because even a lost store may come
 ///   back. A voter that is not needed costs no snapshot.
 /// - A new peer goes to the emptiest of [`Board::targets`] that can have it.
-/// - Of too many voters, the least useful one goes. From worst to best: on a lost store, on a
-///   leaving store, down or pending, a follower, the leader. Among equals, the fullest store loses
+/// - Of too many voters, the least useful one goes. From worst to best: on a lost store; down,
+///   pending or on a leaving store; a follower; the leader. Among equals, the fullest store loses
 ///   its peer. Of several lost stores, any may be first, because their sizes are out of date.
+/// - You may rank down, pending and leaving voters in any order. But the scheduler refuses a removal
+///   that would leave no majority of working voters, and the region then waits for them. With the
+///   order above, that never happens.
 pub fn check_replicas(board: &Board<'_>, region: &RegionInfo) -> Option<Proposal> {
     // BEGIN SOLUTION 3C.replica_checker
     let propose = |why, change| Some(propose(region, why, change));
@@ -63,12 +66,14 @@ pub fn check_replicas(board: &Board<'_>, region: &RegionInfo) -> Option<Proposal
         return propose("make-up-replica", Change::Add { to: target()? });
     }
     if voters > wanted {
-        // A peer on a leaving store must go anyway, so removing another one would cost a snapshot
-        // later. A sick peer helps no majority now, and removing the leader needs a transfer.
+        // A sick peer helps no majority, so without it the others are still one. Without a working
+        // peer, they may not be, even if its store is leaving. A pending peer still answers, so one
+        // that is down is worse. A peer on a leaving store must go anyway, so removing a healthy one
+        // would cost a snapshot later. And removing the leader needs a transfer.
         let worst = peers.iter().max_by_key(|peer| {
-            let sick = region.is_down(peer.id) || region.is_pending(peer.id);
+            let sick = (region.is_down(peer.id), region.is_pending(peer.id));
             let leads = region.leader_store() == peer.store_id;
-            (board.is_leaving(peer.store_id), sick, !leads, board.score(peer.store_id))
+            (sick, board.is_leaving(peer.store_id), !leads, board.score(peer.store_id))
         })?;
         return propose("remove-extra-replica", Change::Remove { from: worst.store_id });
     }

@@ -3,6 +3,16 @@
 //! An operator changes one region in steps. An *order* asks the region's leader to take the next
 //! step. Each tick sends overdue orders again, repairs regions that lack replicas, and balances the
 //! stores.
+//!
+//! # No order takes a working majority from a region
+//!
+//! A voter *works* unless it is down, pending or on a lost store. A region whose working voters are
+//! no majority commits nothing, not even the change that would repair it. So a step that leads from
+//! a working majority to none is refused, whichever scheduler or administrator wants it. A new plan
+//! is checked as a whole, and each step again before it is ordered, because a voter may fail
+//! meanwhile.
+
+use std::collections::BTreeMap;
 
 use prost::Message as _;
 use proto::metapb::StoreState;
@@ -13,6 +23,7 @@ use crate::scheduler::balance_region::balance_region;
 use crate::scheduler::board::Board;
 use crate::scheduler::operator::{Next, Operator, Status};
 use crate::scheduler::proposal::{Change, Kind, Proposal};
+use crate::scheduler::region::{RegionInfo, is_voter};
 use crate::scheduler::replica_checker::check_replicas;
 use crate::scheduler::space::{evict_leader, overfilled};
 use crate::scheduler::step::Step;
@@ -29,6 +40,10 @@ const PREPARED_TIME: Millis = 5 * 60_000;
 
 /// The maximum number of leaders that leave short stores at a time.
 const EVICTIONS: usize = 64;
+
+/// The reason for refusing a step that would stop its region.
+const NO_MAJORITY: &str = "the region would have no working majority, because too many of its voters \
+     are down, pending or on a lost store: wait until they are back, or remove one of those first";
 
 impl Cluster {
     /// Runs the periodic work. Call this about every second. `now` is uptime, which never steps
@@ -183,8 +198,9 @@ impl Cluster {
     /// Turns a proposal into an operator, starts it, and sends its first order.
     ///
     /// # Errors
-    /// The region is unknown, or a new peer has no id yet or no room on its store. Also the errors
-    /// of [`Operators::add`](crate::scheduler::operators::Operators::add).
+    /// The region is unknown, a new peer has no id yet or no room on its store, or a step would take
+    /// the region's working majority. Also the errors of
+    /// [`Operators::add`](crate::scheduler::operators::Operators::add).
     pub(super) fn propose(&mut self, proposal: Proposal, now: Millis) -> Result<(), &'static str> {
         let Some(info) = self.regions.get(proposal.region) else {
             return Err("the region is unknown");
@@ -209,6 +225,9 @@ impl Cluster {
             started: now,
             ordered: now,
         };
+        if self.takes_majority(info, &operator.steps, now) {
+            return Err(NO_MAJORITY);
+        }
         tracing::debug!(%operator, "a new operator");
         self.operators.add(operator, info, &mut self.stores, &self.config, now)?;
         self.dispatch(proposal.region, now);
@@ -235,22 +254,61 @@ impl Cluster {
         match operator.advance(info, now, timeout) {
             Next::End(status, reason) => self.operators.end(region, status, reason, now),
             Next::Order(order) => {
-                let into = match operator.steps[operator.at] {
+                let step = operator.steps[operator.at];
+                let into = match step {
                     Step::AddLearner { store, .. }
                     | Step::AddPeer { store, .. }
                     | Step::PromoteLearner { store, .. } => Some(store),
                     Step::RemovePeer { .. } | Step::TransferLeader { .. } => None,
                 };
-                let lost = |store| {
-                    let info = self.stores.get(&store);
-                    info.is_none_or(|info| info.is_lost(now, &self.config))
-                };
-                if into.is_some_and(lost) {
+                if into.is_some_and(|store| self.is_lost(store, now)) {
                     self.operators.end(region, Status::Cancel, "the new store is lost", now);
+                } else if self.takes_majority(info, &[step], now) {
+                    self.operators.end(region, Status::Cancel, NO_MAJORITY, now);
                 } else {
                     self.outbox.orders.push(*order);
                 }
             }
         }
     }
+
+    fn is_lost(&self, store: u64, now: Millis) -> bool {
+        self.stores.get(&store).is_none_or(|info| info.is_lost(now, &self.config))
+    }
+
+    /// Returns true if one of these steps leads from a working majority to none.
+    fn takes_majority(&self, region: &RegionInfo, steps: &[Step], now: Millis) -> bool {
+        // A peer that does not exist yet has caught up before the plan goes on.
+        let works = |store| {
+            region.peer_on(store).is_none_or(|peer| {
+                !region.is_down(peer.id) && !region.is_pending(peer.id) && !self.is_lost(store, now)
+            })
+        };
+        let peers = region.region.peers.iter().filter(|peer| is_voter(peer));
+        let mut voters: Voters = peers.map(|peer| (peer.store_id, works(peer.store_id))).collect();
+        steps.iter().any(|&step| {
+            let had_majority = has_majority(&voters);
+            match step {
+                Step::RemovePeer { store } => {
+                    voters.remove(&store);
+                }
+                Step::PromoteLearner { store, .. } => {
+                    voters.insert(store, works(store));
+                }
+                // This peer votes before it has the data.
+                Step::AddPeer { store, .. } => {
+                    voters.entry(store).or_insert(false);
+                }
+                Step::AddLearner { .. } | Step::TransferLeader { .. } => {}
+            }
+            had_majority && !has_majority(&voters)
+        })
+    }
+}
+
+/// The stores of a region's voters, each with true if its voter works.
+type Voters = BTreeMap<u64, bool>;
+
+fn has_majority(voters: &Voters) -> bool {
+    2 * voters.values().filter(|&&works| works).count() > voters.len()
 }

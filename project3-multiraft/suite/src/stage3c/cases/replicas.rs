@@ -7,7 +7,9 @@
 //!
 //! - A voter may be replaced by a move, or by an addition and a later removal.
 //! - Of two needed voters on a lost and on a leaving store, either may be replaced first.
-//! - Two voters on leaving stores may be ranked by their stores alone, or by health and role first.
+//! - Voters that are down, pending or on a leaving store may be ranked in any order.
+//! - Two voters with the same flaws may be ranked by their stores alone, or by their roles first.
+//! - The scheduler may refuse to remove a leaving voter that the majority needs. Nothing happens then.
 
 use sim::failure::Outcome;
 
@@ -90,23 +92,39 @@ impl Patrol {
         self.keeps(learner) && self.region().is_sick(learner)
     }
 
+    /// Returns the reasons for which a voter goes before a healthy one, in no order.
+    fn flaws(&self, store: u64) -> [bool; 3] {
+        let region = self.region();
+        let is_leaving = self.0.host(store).is_leaving();
+        [region.down.contains(&store), region.pending.contains(&store), is_leaving]
+    }
+
     /// Returns true if the contract lets the voter on `one` go before the voter on `other`.
     fn may_go_before(&self, one: u64, other: u64) -> bool {
-        let flaws = |store| {
-            let (host, region) = (self.0.host(store), self.region());
-            [
-                host.is_lost(),
-                host.is_leaving(),
-                region.is_sick(store),
-                store != region.leader_store(),
-            ]
-        };
-        let worst_flaw = |store| flaws(store).iter().position(|&has_it| has_it);
+        let leader = self.region().leader_store();
+        let is_flawed = |store| self.flaws(store).contains(&true);
+        let mut both = self.flaws(one).into_iter().zip(self.flaws(other));
+        let has_own_flaw = both.any(|(ours, theirs)| ours && !theirs);
         let is_as_full = self.0.score(one) >= self.0.score(other);
-        if worst_flaw(one) == worst_flaw(other) && (is_as_full || self.0.host(one).is_lost()) {
-            return true;
+        if self.0.host(one).is_lost() || self.0.host(other).is_lost() {
+            return self.0.host(one).is_lost();
         }
-        flaws(one) > flaws(other) && !self.0.host(other).is_lost()
+        match (is_flawed(one), is_flawed(other)) {
+            (true, true) => has_own_flaw || other == leader || is_as_full,
+            (false, false) => other == leader || (one != leader && is_as_full),
+            (is_worse, _) => is_worse,
+        }
+    }
+
+    /// Returns true if the contract allows a removal that the scheduler refuses: that of a working
+    /// voter on a leaving store, without which the working voters are no majority.
+    fn may_be_refused(&self) -> bool {
+        let is_lost = |store| self.0.host(store).is_lost();
+        let works = |&store: &u64| !self.region().is_sick(store) && !is_lost(store);
+        let working: Vec<u64> = self.voters().filter(works).collect();
+        2 * working.len() == self.voters().count() + 1
+            && !self.voters().any(is_lost)
+            && working.iter().any(|&store| self.0.host(store).is_leaving())
     }
 }
 
@@ -197,8 +215,8 @@ const REPAIRING: [Check<Patrol>; 10] = [
     ),
     Check::new(
         HOLE,
-        "Of too many voters, the least useful one goes. From worst to best: on a lost store, on a \
-         leaving store, down or pending, a follower, the leader. Among equals, the fullest store \
+        "Of too many voters, the least useful one goes. From worst to best: on a lost store; down, \
+         pending or on a leaving store; a follower; the leader. Among equals, the fullest store \
          loses its peer.",
         |(case, repair)| {
             let removed = removed_voters(case, repair)?;
@@ -219,7 +237,8 @@ const REPAIRING: [Check<Patrol>; 10] = [
             } else {
                 !repair.added().is_empty() && repair.removed().iter().all(|&s| case.must_go(s))
             };
-            (!case.has_learner() && (can_grow || can_shrink)).then_some(is_closer)
+            let may_wait = case.has_learner() || (can_shrink && case.may_be_refused());
+            (!may_wait && (can_grow || can_shrink)).then_some(is_closer)
         },
     ),
     Check::new(
