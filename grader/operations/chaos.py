@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
 """Makes random operator mistakes in a real cluster under load, and repairs each by the manual.
 
-After each repair, the cluster must become healthy and still have all acknowledged writes. The seed
-decides the mistakes, but not the timing of the processes. Needs Linux, libfaketime, and the right to
-trace its own children.
+After each repair, the cluster must become healthy and still have all acknowledged writes. At the end,
+nothing of the faults may be left in a store. The seed decides the mistakes, but not the timing of the
+processes. Needs Linux, libfaketime, and the right to trace its own children.
 """
 
 import argparse
 import collections
 import random
+import re
 import shutil
 import signal
 import sys
@@ -17,9 +18,13 @@ import time
 import traceback
 from pathlib import Path
 
-from cluster import HEALTHY, Cluster
-from load import PREFIXES, Load
-from mistakes import MISTAKES, Clock
+from cluster import HEALTHY, Cluster, expect, page, wait
+from load import ACCOUNT_SPLIT, PREFIXES, Bank, Load
+from mistakes import MISTAKES, Clock, lost_majority
+
+# The gauges that are 0 on an idle store.
+GAUGES = ["txn_memory_locks", "txn_latches", "txn_lock_waiters", "txn_regions_without_timestamp",
+          "multiraft_snapshots_held"]
 
 
 def schedule(names, rng, seconds):
@@ -33,12 +38,27 @@ def schedule(names, rng, seconds):
             yield name
 
 
-def run(cluster, load, args, pauses):
+def expect_nothing_left(cluster):
+    """Checks that garbage collection reaches the present, and that no store holds anything."""
+    def safe_point():
+        said = cluster.ctl("gc", "--life-time", "0")
+        found = re.search(r"(?:raised to|stays at) (\d+)", said)
+        return int(found[1]) if found else 0
+
+    present = cluster.timestamp()
+    wait("garbage collection up to the present", lambda: safe_point() >= present, 1)
+    for store in cluster.stores:
+        for gauge in GAUGES:
+            wait(f"{gauge} of {store.name} to be 0",
+                 lambda: f"\n{gauge} 0\n" in page(store.status, "/metrics"))
+
+
+def run(cluster, load, bank, args, pauses):
     rng, began = random.Random(args.seed), time.monotonic()
     cluster.create()
-    for prefix in PREFIXES[1:]:
-        cluster.split(prefix)
-    with load:
+    for key in [*PREFIXES[1:], ACCOUNT_SPLIT]:
+        cluster.split(key)
+    with load, bank:
         load.progress()
         for name in schedule(args.only, rng, args.seconds):
             print(f"{time.monotonic() - began:6.0f} s  {name}", flush=True)
@@ -48,7 +68,12 @@ def run(cluster, load, args, pauses):
             load.progress()
             pauses[name].append(load.longest_pause)
             load.audit()
+        # Most mistakes end with a restart, which would hide what the earlier ones have left.
+        lost_majority(cluster, load, rng)
+        cluster.health(HEALTHY)
     load.audit()
+    expect_nothing_left(cluster)
+    expect(all(bank.committed.values()), f"a mode has committed nothing: {bank.committed}")
 
 
 def main():
@@ -67,8 +92,9 @@ def main():
     # Use a copy, because a build may replace the binary during the run.
     with Cluster(shutil.copy(args.binary, root), root) as cluster:
         load, passed = Load(cluster), False
+        bank = Bank(cluster, load.checker)
         try:
-            run(cluster, load, args, pauses)
+            run(cluster, load, bank, args, pauses)
             passed = True
         except (Exception, KeyboardInterrupt):
             traceback.print_exc()
@@ -79,6 +105,7 @@ def main():
     checker = load.checker
     print(f"\n{checker.writes} acknowledged writes, {checker.reads} values checked, "
           f"{len(checker.violations)} violations")
+    print("committed transfers:", ", ".join(f"{n} {mode}" for mode, n in bank.committed.items()))
     if not passed:
         sys.exit(f"FAILED: the data and the logs are in {root}")
     shutil.rmtree(root)

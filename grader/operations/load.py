@@ -1,11 +1,13 @@
 """Light concurrent clients that report to a checker. Each is a script piped into `tinykv ctl`.
 
 Raw keys are written only once, because a repeated raw write may arrive after a later one.
-Transactions overwrite pairs of keys in different regions.
+Transactions overwrite pairs of keys in different regions. `ctl` commits only in two phases, so
+`Bank` adds the other modes.
 """
 
 import collections
 import itertools
+import json
 import random
 import select
 import subprocess
@@ -22,6 +24,13 @@ PAIRS = [("a-txn", "m-txn"), ("d-txn", "t-txn")]
 
 # Each client's pause between two operations, and its time limit for an answer, in seconds.
 PAUSE, PATIENCE = 0.25, 15
+
+# The flags of `tinykv bench` for each mode of commit.
+MODES = {"two-phase": ["--two-pc"], "async": [], "one-phase": ["--one-pc"]}
+
+# The number of accounts, and a split key that leaves most of them in one region. A transfer within a
+# region can commit in one phase.
+ACCOUNTS, ACCOUNT_SPLIT = 50, "bank/0000000040"
 
 
 class NoAnswer(Exception):
@@ -150,3 +159,45 @@ class Load:
         pairs = (line.split(" = ") for line in lines)
         self.checker.read(floors, {key: int(value) for key, value in pairs})
         expect(not self.checker.violations, "\n".join(self.checker.violations[:10]))
+
+
+class Bank:
+    """Runs `tinykv bench bank` in each mode of commit during a `with` block. It checks its own sums."""
+
+    def __init__(self, cluster, checker):
+        self.cluster, self.checker = cluster, checker
+        self.committed = dict.fromkeys(MODES, 0)
+        self.stopping = threading.Event()
+        self.threads = [threading.Thread(target=self.repeat, args=[mode]) for mode in MODES]
+
+    def __enter__(self):
+        opened = self.bench("--count", "1")
+        expect(opened.returncode == 0, opened.stdout)
+        for thread in self.threads:
+            thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self.stopping.set()
+        for thread in self.threads:
+            thread.join()
+
+    def bench(self, *flags):
+        return self.cluster.run("bench", "bank", "--pd", self.cluster.scheduler.addr, "--json",
+                                "--keys", str(ACCOUNTS), "--clients", "1", *flags)
+
+    def repeat(self, mode):
+        try:
+            while not self.stopping.wait(PAUSE):
+                self.transfer(mode)
+        except Exception:
+            self.checker.violations.append(traceback.format_exc())
+
+    def transfer(self, mode):
+        """Runs the bench once. During a fault it may fail, but it must not find wrong data."""
+        done = self.bench("--skip-load", "--seed", str(random.getrandbits(32)), *MODES[mode])
+        for wrong in ["the bank is wrong", "is not an account", "panicked"]:
+            expect(wrong not in done.stdout, done.stdout)
+        if done.returncode == 0:
+            operations = json.loads(done.stdout.splitlines()[-1])["operations"]
+            self.committed[mode] += operations.get("transfer", {"done": 0})["done"]

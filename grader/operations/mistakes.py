@@ -189,6 +189,27 @@ def sigstop(cluster, _, rng):
         server.thaw()
 
 
+@mistake("kill -CONT PID")
+def lost_majority(cluster, _, rng):
+    """Lets the leader of the bank outlive its majority. Its memory keeps what a kill would clear."""
+    def leader():
+        found = re.search(r"on store (\d+) leads", cluster.ctl("region", "bank/"))
+        return found and next(store for store in cluster.stores if store.id == found[1])
+
+    survivor = wait("a leader", leader)
+    others = [store for store in cluster.stores if store is not survivor]
+    for store in others:
+        store.freeze()
+    # A store answers "unknown" after five seconds.
+    time.sleep(rng.uniform(6, 10))
+    # The survivor has the longest log, and would be elected again.
+    survivor.freeze()
+    for store in others:
+        store.thaw()
+    wait("another leader", lambda: leader() in others)
+    survivor.thaw()
+
+
 @mistake("none: the second process is refused")
 def double_start(cluster, _, rng):
     first = rng.choice(cluster.members())

@@ -1,5 +1,6 @@
 //! Runs the stores of projects 2 and 3 with damaged files, clock jumps, sick machines, and the
-//! largest keys and values. The storms run them with a server's settings.
+//! largest keys and values. The storms run them with a server's settings, and one of them adds the
+//! transactions of project 4.
 //!
 //! These tests check given code, so they are not graded. `cargo test` runs two seeds of each.
 //! `docs/src/extending.md` has the command that runs more seeds.
@@ -8,6 +9,7 @@
 
 mod cases;
 mod group;
+mod healing;
 mod sickness;
 mod storms;
 
@@ -28,6 +30,10 @@ mod project2 {
 mod project3 {
     pub mod store;
 }
+
+#[allow(dead_code, reason = "the storm uses only the stores of project 4")]
+#[path = "../../../../project4-txn/tests/adapters/mod.rs"]
+mod project4;
 
 use std::process::ExitCode;
 
@@ -80,5 +86,6 @@ fn main() -> ExitCode {
             storms::tests::<3>(),
             Checked::<project3::store::Life<project3::store::calls::Calls>, true>::default,
         ),
+        suite(healing::tests::<4>(), Checked::<project4::node::Node, true>::default),
     ])
 }

@@ -10,6 +10,8 @@
 //! clients ask the stores for the result, because they cannot determine it by themselves. Our
 //! stores finish such a transaction in all its regions.
 //!
+//! The last fault is one that a leader survives. Then [`healing`] checks that nothing stays behind.
+//!
 //! A plain `cargo test` does this for a few seconds. This command runs it longer:
 //!
 //! ```text
@@ -18,6 +20,7 @@
 
 pub mod cluster;
 mod dead;
+mod healing;
 mod scans;
 mod unsynced;
 
@@ -202,9 +205,11 @@ async fn a_bank_under_kill_9_and_splits() {
         kills += 1;
         sleep(Duration::from_millis(1500)).await;
     }
+    healing::outlive_a_majority(&cluster).await;
     stop.send_replace(true);
     let told: BTreeSet<String> = tasks.join_all().await.into_iter().flatten().collect();
     watchers.join_all().await;
+    healing::expect_nothing_left(&cluster).await;
 
     let total = until("the last sum", async || {
         let now = client.current_timestamp().await.ok()?;
@@ -217,6 +222,7 @@ async fn a_bank_under_kill_9_and_splits() {
     assert!(half.is_empty(), "transactions with only one of two receipts: {half:?}");
     let lost: Vec<_> = told.difference(&left).collect();
     assert!(lost.is_empty(), "committed, but lost: {lost:?}");
+    healing::expect_service_of_each_store(&cluster).await;
 
     let load = |count: &AtomicU64| count.load(Ordering::Relaxed);
     println!(
