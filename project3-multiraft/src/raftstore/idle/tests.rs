@@ -5,6 +5,7 @@ use std::sync::mpsc::{Sender, channel};
 use proto::metapb::{Region, RegionEpoch};
 use proto::pdpb::SplitId;
 use proto::raft_serverpb::RaftMessage;
+use raftkv::node::RaftNode as _;
 use raftkv::observer::{PeerObserver, PeerView};
 
 use crate::raftstore::keys::encode;
