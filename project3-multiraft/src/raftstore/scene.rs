@@ -40,7 +40,7 @@ impl Scene {
         scene
     }
 
-    /// Carries out the store's writes and answers until it has no more work.
+    /// Carries out the store's writes, jobs and answers until it has no more work.
     pub fn settle(&mut self) {
         loop {
             let effects = self.store.poll().unwrap();
@@ -64,6 +64,7 @@ impl Scene {
                 self.store.kv_written().unwrap();
             }
             Effect::Answer(given) => answer(given, &self.kv).unwrap(),
+            Effect::Job(job) => self.store.job_done(job.run(&self.kv)).unwrap(),
             _ => {}
         }
     }

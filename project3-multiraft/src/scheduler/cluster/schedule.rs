@@ -276,7 +276,7 @@ impl Cluster {
         self.stores.get(&store).is_none_or(|info| info.is_lost(now, &self.config))
     }
 
-    /// Returns true if one of these steps leads from a working majority to none.
+    /// Returns true if the region has a working majority now, and none after one of these steps.
     fn takes_majority(&self, region: &RegionInfo, steps: &[Step], now: Millis) -> bool {
         // A peer that does not exist yet has caught up before the plan goes on.
         let works = |store| {
@@ -286,8 +286,10 @@ impl Cluster {
         };
         let peers = region.region.peers.iter().filter(|peer| is_voter(peer));
         let mut voters: Voters = peers.map(|peer| (peer.store_id, works(peer.store_id))).collect();
+        if !has_majority(&voters) {
+            return false;
+        }
         steps.iter().any(|&step| {
-            let had_majority = has_majority(&voters);
             match step {
                 Step::RemovePeer { store } => {
                     voters.remove(&store);
@@ -301,7 +303,7 @@ impl Cluster {
                 }
                 Step::AddLearner { .. } | Step::TransferLeader { .. } => {}
             }
-            had_majority && !has_majority(&voters)
+            !has_majority(&voters)
         })
     }
 }

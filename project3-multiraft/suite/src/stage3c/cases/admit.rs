@@ -242,6 +242,9 @@ fn second_operator(choices: &mut Choices) -> Admission {
     let is_admin = |operator: &Operator| matches!(operator, Operator::Admin(_));
     scene.hosts[2] = choices.pick(&[Host::UP, Host::LOST, Host::LEAVING]);
     choices.require(scene.hosts[2] == Host::UP || running.iter().chain([&new]).all(is_admin));
+    // Beside a lost store, the majority needs store 2, so the given code refuses its removal.
+    choices
+        .require(scene.hosts[2] != Host::LOST || ![Some(probe), spent].contains(&Some(costs[3])));
     let eight = Scene::region(8, &[1, 2, 3]).with_learner(LEARNER, 77).pending_on(LEARNER);
     if has_leader {
         scene.regions.push(eight);
