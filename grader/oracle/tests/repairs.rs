@@ -51,16 +51,16 @@ struct Group {
     term: u64,
 }
 
-fn store(id: u64) -> Option<Store> {
-    Some(Store { id, address: format!("127.0.0.1:{id}"), ..Default::default() })
+fn store(id: u64) -> Store {
+    Store { id, address: format!("127.0.0.1:{id}"), ..Default::default() }
 }
 
 fn peer(store_id: u64, role: PeerRole) -> Peer {
     Peer { id: 100 + store_id, store_id, role: role.into() }
 }
 
-fn epoch(conf_ver: u64, version: u64) -> Option<RegionEpoch> {
-    Some(RegionEpoch { conf_ver, version })
+fn epoch(conf_ver: u64, version: u64) -> RegionEpoch {
+    RegionEpoch { conf_ver, version }
 }
 
 /// Returns all lists of up to `most` voters whose first one can lead.
@@ -86,9 +86,10 @@ impl Group {
         let now = config.max_store_down_time + 1;
         let mut scheduler = Cluster::open(config, [], 1, 0).unwrap();
         let peers = vec![peer(1, PeerRole::Voter)];
-        let first = Region { id: REGION, region_epoch: epoch(1, 1), peers, ..Default::default() };
+        let first =
+            Region { id: REGION, region_epoch: Some(epoch(1, 1)), peers, ..Default::default() };
         let region = Some(first.clone());
-        scheduler.bootstrap(BootstrapRequest { header: HEADER, store: store(1), region }, 0);
+        scheduler.bootstrap(BootstrapRequest { header: HEADER, store: Some(store(1)), region }, 0);
 
         let spares = vec![Healthy; case.spares];
         let states = case.voters.iter().chain(&case.learner).chain(&spares).copied();
@@ -96,7 +97,7 @@ impl Group {
         for (&id, &state) in &states {
             // A store that is down has been silent for a minute.
             let heard = if state == Down { now - 60_000 } else { 0 };
-            scheduler.put_store(PutStoreRequest { header: HEADER, store: store(id) }, heard);
+            scheduler.put_store(PutStoreRequest { header: HEADER, store: Some(store(id)) }, heard);
             if state == Leaving {
                 scheduler.remove_store(id).unwrap();
             }
@@ -106,7 +107,7 @@ impl Group {
         let roles = roles.chain(case.learner.map(|_| PeerRole::Learner));
         let region = Region {
             end_key: TAIL_START.to_vec().into(),
-            region_epoch: epoch(9, 2),
+            region_epoch: Some(epoch(9, 2)),
             peers: (1..).zip(roles).map(|(store, role)| peer(store, role)).collect(),
             ..first
         };
@@ -120,7 +121,7 @@ impl Group {
     fn report_tail(&mut self) {
         let leader = Peer { id: 99, ..peer(1, PeerRole::Voter) };
         let start_key = TAIL_START.to_vec().into();
-        let region_epoch = epoch(1, 2);
+        let region_epoch = Some(epoch(1, 2));
         let tail =
             Region { id: 2, start_key, region_epoch, peers: vec![leader], ..Region::default() };
         let (region, leader) = (Some(tail), Some(leader));

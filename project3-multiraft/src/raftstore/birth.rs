@@ -362,9 +362,8 @@ impl<N: MembershipNode> MultiStore<N> {
             Some(ExtraMessageType::MsgCheckStalePeer) => self.answer_stale(message),
             Some(ExtraMessageType::MsgRegionWakeUp) => self.wake(message.region_id),
             Some(ExtraMessageType::MsgHibernateResponse) => {
-                if !self.tell_if_removed(message) {
-                    self.hear_sleep(message);
-                }
+                self.tell_if_removed(message);
+                self.hear_sleep(message);
             }
             Some(_) => self.hear_sleep(message),
             None => {}

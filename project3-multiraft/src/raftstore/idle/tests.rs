@@ -98,5 +98,5 @@ fn observers_learn_that_a_destroyed_leader_no_longer_leads() {
         ..Default::default()
     };
     scene.store.destroy_if_told(&removal);
-    assert_eq!(Vec::from_iter(changes.try_iter()), [true, false]);
+    assert_eq!(changes.try_iter().collect::<Vec<_>>(), [true, false]);
 }
