@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [lint, readme, tests, check, starter, ladder, walks, track, clients, windows, book, archives, promise]
+        part: [lint, readme, quick, tests, check, starter, ladder, walks, track, clients, windows, book, archives, promise]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
