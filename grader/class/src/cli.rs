@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context as _, Result, bail};
 use author::handout;
 use author::similar::partners;
 use clap::{Args, Parser, Subcommand};
@@ -25,7 +25,7 @@ use crate::gradebook::{self, Gradebook};
 use crate::intake::Intake;
 use crate::record::Score;
 use crate::report::table;
-use crate::run::{self, Done, Plan};
+use crate::run::{self, Backend, Done, Plan, Running, Sandboxed};
 use crate::sandbox::inner::Inside;
 use crate::sandbox::selftest::SandboxProbe;
 use crate::sandbox::{Kind, NOBODY};
@@ -228,7 +228,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode> {
         Some(Command::Limited { memory_mib, cpu_seconds, parent, command }) => {
             Ok(Limits { memory_mib, cpu_seconds }.exec(parent, &command))
         }
-        Some(Command::Merge { out, shards }) => merge(&out, &shards),
+        Some(Command::Merge { out, shards }) => merge(&out, &shards, &say),
         Some(Command::Unpack { folder, out, roster, stages, own_raft }) => {
             unpack(&folder, &out, roster, &stages, own_raft)
         }
@@ -247,17 +247,27 @@ fn dispatch(cli: Cli) -> Result<ExitCode> {
             result.adjustments.iter().for_each(|note| say(&format!("note: {note}\n")));
             Ok(ExitCode::SUCCESS)
         }
-        None => grade(cli.class, cli.plain),
+        None => {
+            let context = Context { here: here()?, backend: &Sandboxed, say: &say };
+            grade(cli.class, cli.plain, &context)
+        }
     }
 }
 
-fn grade(class: Class, plain: bool) -> Result<ExitCode> {
+/// The surroundings of a run.
+struct Context<'a> {
+    /// The current folder, which is in the course.
+    here: PathBuf,
+    backend: &'a dyn Backend,
+    say: &'a dyn Fn(&str),
+}
+
+fn grade(class: Class, plain: bool, context: &Context<'_>) -> Result<ExitCode> {
+    let Context { here, backend, say } = context;
     let end = class.time_limit.map(|seconds| Instant::now() + Duration::from_secs(seconds.into()));
-    let here = here()?;
     let saved = class.out.map(|out| here.join(out));
     let out = saved.clone().unwrap_or_default();
-    let (tracks, mut plan) =
-        class.how.plan(&here, class.folder.unwrap_or_default(), out.clone())?;
+    let (tracks, mut plan) = class.how.plan(here, class.folder.unwrap_or_default(), out.clone())?;
     (plan.only, plan.shard) = (class.only, class.shard);
     let course = tracks.first().course()?;
     let stages = course.select(&plan.stages)?;
@@ -284,18 +294,20 @@ fn grade(class: Class, plain: bool) -> Result<ExitCode> {
         return Ok(grader::cli::success(!decided.needs_a_person()));
     }
     let done = if class.no_grading {
-        let scores = run::recorded(tracks, &plan, &book, &earlier)?;
+        let scores = run::recorded(tracks, &plan, &book, &earlier, *backend)?;
         Done { scores, graded: 0, ignored: Vec::new(), same: None }
     } else {
         let progress = Progress::detect(plain);
         let secret = plan.secret.as_deref().filter(|_| class.conversations);
         let secret = secret.map(seeds::secret).transpose()?;
-        run::run_entries(tracks, &plan, &book, end, secret.as_deref(), &progress, &say)?
+        let mut running = Running::new(&plan, &book, &progress, say);
+        (running.end, running.conversations) = (end, secret.as_deref());
+        run::run_entries(tracks, running, *backend)?
     };
     if class.conversations {
-        offer_oral_table(&book, &out)?;
+        offer_oral_table(&book, &out, say)?;
     }
-    let scores = decided.publish(&out, &done.scores, &say)?;
+    let scores = decided.publish(&out, &done.scores, say)?;
     let absent = book.absent(&scores);
     let lacks_records = class.no_grading && !absent.is_empty();
     if lacks_records || plan.only.is_some() && !absent.is_empty() {
@@ -323,7 +335,7 @@ fn grade(class: Class, plain: bool) -> Result<ExitCode> {
 }
 
 /// Writes the table for the points of the conversations, unless it exists.
-fn offer_oral_table(book: &Gradebook, out: &Path) -> Result<()> {
+fn offer_oral_table(book: &Gradebook, out: &Path, say: &dyn Fn(&str)) -> Result<()> {
     book.offer_table(&out.join(ORAL))?;
     say(&format!(
         "Each student's folder has conversation.txt. Enter the points in {ORAL}, and pass it with --add.\n"
@@ -332,7 +344,7 @@ fn offer_oral_table(book: &Gradebook, out: &Path) -> Result<()> {
 }
 
 /// Combines shards, with their roster, overrides and conversations.
-fn merge(out: &Path, shards: &[PathBuf]) -> Result<ExitCode> {
+fn merge(out: &Path, shards: &[PathBuf], say: &dyn Fn(&str)) -> Result<ExitCode> {
     let mut book = Gradebook::load(&shards[0])?;
     for shard in &shards[1..] {
         if !book.absorb(Gradebook::load(shard)?) {
@@ -359,9 +371,9 @@ fn merge(out: &Path, shards: &[PathBuf]) -> Result<ExitCode> {
     let decided = book.plan(records.first().map_or(0, |record| record.worth))?;
     decided.check()?;
     if shards.iter().any(|shard| shard.join(ORAL).is_file()) {
-        offer_oral_table(&book, out)?;
+        offer_oral_table(&book, out, say)?;
     }
-    let scores = decided.publish(out, &records, &say)?;
+    let scores = decided.publish(out, &records, say)?;
     say(&format!("{} records are in {}\n", scores.len(), out.display()));
     let absent = book.absent(&scores);
     if !absent.is_empty() {

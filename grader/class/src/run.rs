@@ -10,6 +10,7 @@
 //! like a submission. If the reference does not get all points, this machine cannot grade the
 //! class, and the run stops.
 
+mod backend;
 mod checks;
 mod recorded;
 mod track;
@@ -17,7 +18,6 @@ mod track;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 use grader::grading::report::progress::Progress;
@@ -30,8 +30,10 @@ pub use crate::record::{load, load_times, score_file};
 use crate::sandbox::Kind;
 use crate::tracks::{self, Tracks};
 use crate::{folders, regrade};
+pub(crate) use backend::{Backend, Sandboxed};
 pub(crate) use recorded::recorded;
-use track::{Counts, Running};
+use track::Counts;
+pub(crate) use track::Running;
 
 /// The options of a run.
 #[derive(Debug, Clone)]
@@ -111,27 +113,23 @@ pub(crate) fn run_tracks(
     } else {
         ignored = book.update(&plan.folder, &Options::default())?;
     }
-    Ok(Done { ignored, ..run_entries(tracks, plan, &book, None, None, progress, say)? })
+    let running = Running::new(plan, &book, progress, say);
+    Ok(Done { ignored, ..run_entries(tracks, running, &Sandboxed)? })
 }
 
-/// Grades the entries of a gradebook, at most until `end`. With a secret, it also prepares the
-/// `conversations`. See [`run`].
+/// Grades the entries of a gradebook. See [`run`].
 pub(crate) fn run_entries(
     tracks: Tracks,
-    plan: &Plan,
-    book: &Gradebook,
-    end: Option<Instant>,
-    conversations: Option<&[u8]>,
-    progress: &Progress,
-    say: &dyn Fn(&str),
+    mut running: Running<'_>,
+    backend: &dyn Backend,
 ) -> Result<Done> {
+    let Running { plan, book, say, .. } = running;
     let mine = choose(book, plan)?;
     folders::make_scratch(&plan.place)?;
     let _lock = File::create(plan.place.join("lock"))
         .and_then(|file| file.lock().map(|()| file))
         .context("the workshop cannot be locked")?;
-    let (entries, counts) = (mine.len(), Counts::default());
-    let mut running = Running { plan, book, progress, say, end, conversations, entries, counts };
+    running.entries = mine.len();
     let mut sorted = tracks.sort(mine)?;
     sorted.sort_by_key(|(_, entries)| entries.is_empty());
     let mut blanks = Vec::new();
@@ -143,7 +141,7 @@ pub(crate) fn run_entries(
             || blanks.is_empty()
             || load(&plan.out, |id| book.lists(id))?.iter().any(is_its)
         {
-            blanks.push(running.grade_track(reference, &entries)?);
+            blanks.push(backend.grade_track(&mut running, reference, &entries)?);
         }
     }
     let Counts { graded, mut reweighed, same, .. } = running.counts;

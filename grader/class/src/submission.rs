@@ -152,22 +152,7 @@ impl Grading<'_> {
 
     /// Creates a score without points.
     pub fn blank(&self, id: &str, result: GradingResult) -> Score {
-        let mut score = Score {
-            format: FORMAT,
-            id: id.to_owned(),
-            result,
-            points: 0.0,
-            extra: 0.0,
-            worth: 0,
-            flags: Vec::new(),
-            notes: Vec::new(),
-            sources: String::new(),
-            conditions: self.conditions.clone(),
-            builds: Vec::new(),
-            stages: self.stages.iter().map(|stage| unrun(stage)).collect(),
-        };
-        sum::settle(&mut score);
-        score
+        Score { id: id.to_owned(), result, ..blank(&self.stages, &self.conditions) }
     }
 
     /// Returns the packages of the graded stages, in course order.
@@ -429,6 +414,26 @@ fn give_up_in_order(outcomes: &mut [Outcome]) {
         outcomes.iter().enumerate().filter(|(_, outcome)| outcome.status == Status::Undecided);
     let Some((last, _)) = hanging.take(HANGING).last() else { return };
     outcomes[last + 1..].fill(Outcome::not_run());
+}
+
+/// Creates a score of nobody, in which no test has run.
+pub(crate) fn blank(stages: &[&Stage], conditions: &Conditions) -> Score {
+    let mut score = Score {
+        format: FORMAT,
+        id: String::new(),
+        result: GradingResult::Graded,
+        points: 0.0,
+        extra: 0.0,
+        worth: 0,
+        flags: Vec::new(),
+        notes: Vec::new(),
+        sources: String::new(),
+        conditions: conditions.clone(),
+        builds: Vec::new(),
+        stages: stages.iter().map(|stage| unrun(stage)).collect(),
+    };
+    sum::settle(&mut score);
+    score
 }
 
 fn unrun(stage: &Stage) -> StageScore {

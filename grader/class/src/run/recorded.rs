@@ -8,7 +8,7 @@
 
 use anyhow::{Result, bail, ensure};
 
-use super::Plan;
+use super::{Backend, Plan};
 use crate::gradebook::Gradebook;
 use crate::record::{self, GradingResult, Score, score_file};
 use crate::tracks::{self, Tracks};
@@ -23,6 +23,7 @@ pub(crate) fn recorded(
     plan: &Plan,
     book: &Gradebook,
     earlier: &Gradebook,
+    backend: &dyn Backend,
 ) -> Result<Vec<Score>> {
     let known = record::load(&plan.out, |id| earlier.lists(id))?;
     check_conditions(&known, &tracks, plan)?;
@@ -31,7 +32,7 @@ pub(crate) fn recorded(
         if entries.is_empty() {
             continue;
         }
-        let intake = tracks::intake(&reference, &plan.stages)?;
+        let intake = backend.intake(&reference, &plan.stages)?;
         for entry in entries {
             let files = intake.read(entry).map(|accepted| accepted.hashes().1);
             let is_current = |score: &Score| match &files {

@@ -15,7 +15,7 @@ use super::{Plan, checks, set_mode};
 use crate::builder::Workshop;
 use crate::gradebook::Gradebook;
 use crate::inbox::Entry;
-use crate::intake::Accepted;
+use crate::intake::{Accepted, Intake};
 use crate::record::{self, Conditions, GradingResult, Score, Times, Verdict, score_file};
 use crate::sandbox::{Kind, Sandbox};
 use crate::submission::Grading;
@@ -26,7 +26,7 @@ const OUT_OF_TIME: &str =
     "the grader ran out of time, so some tests are undecided; this submission needs a regrade";
 
 /// A run in progress, over all tracks.
-pub(super) struct Running<'a> {
+pub(crate) struct Running<'a> {
     pub plan: &'a Plan,
     pub book: &'a Gradebook,
     pub progress: &'a Progress,
@@ -36,8 +36,8 @@ pub(super) struct Running<'a> {
     /// The secret for the sheets of the conversations, if the run makes them.
     pub conversations: Option<&'a [u8]>,
     /// The number of entries of this run.
-    pub entries: usize,
-    pub counts: Counts,
+    pub(super) entries: usize,
+    pub(super) counts: Counts,
 }
 
 /// The work of a run so far.
@@ -52,9 +52,24 @@ pub(super) struct Counts {
     pub same: Option<bool>,
 }
 
-impl Running<'_> {
+impl<'a> Running<'a> {
+    /// Begins a run without a time limit, and without conversations.
+    pub fn new(
+        plan: &'a Plan,
+        book: &'a Gradebook,
+        progress: &'a Progress,
+        say: &'a dyn Fn(&str),
+    ) -> Self {
+        let counts = Counts::default();
+        Running { plan, book, progress, say, end: None, conversations: None, entries: 0, counts }
+    }
+
     /// Grades entries against this reference. Returns a blank score with the current conditions.
-    pub fn grade_track(&mut self, workspace: Workspace, entries: &[&Entry]) -> Result<Score> {
+    pub(super) fn grade_track(
+        &mut self,
+        workspace: Workspace,
+        entries: &[&Entry],
+    ) -> Result<Score> {
         let Running { book, progress, say, .. } = *self;
         let (is_on_track, has_work) = (track::is_on(&workspace), !entries.is_empty());
         let mut plan = self.plan.clone();
@@ -119,21 +134,33 @@ impl Running<'_> {
             tripwires: BTreeMap::new(),
             progress,
         };
+        let blank = grading.blank("", GradingResult::Graded);
         if has_work {
             say("building the dependencies of the submissions\n");
             workshop.warm(&grading.packages(), progress)?;
             checks::control(&mut grading, plan, say)?;
             progress.cancel_at(self.end);
-            self.grade_entries(&grading, entries)?;
-            self.prepare_conversations(&grading, entries)?;
+            let (intake, mut by_code) = (workshop.intake(&grading.stages)?, BTreeMap::new());
+            self.grade_entries(entries, &intake, &blank, &mut |accepted| {
+                let (code, _) = accepted.hashes();
+                grade_once(&grading, accepted, by_code.entry(code).or_default())
+            })?;
+            self.prepare_conversations(&grading, &intake, entries)?;
             progress.cancel_at(None);
         }
-        Ok(grading.blank("", GradingResult::Graded))
+        Ok(blank)
     }
 
-    fn grade_entries(&mut self, grading: &Grading<'_>, entries: &[&Entry]) -> Result<()> {
-        let (plan, intake) = (self.plan, grading.workshop.intake(&grading.stages)?);
-        let mut by_code = BTreeMap::new();
+    /// Writes a record with the conditions of `blank` for each entry. Calls `grade` only for those
+    /// whose earlier verdicts do not apply.
+    pub fn grade_entries(
+        &mut self,
+        entries: &[&Entry],
+        intake: &Intake,
+        blank: &Score,
+        grade: &mut dyn FnMut(Accepted) -> Result<(Score, Times)>,
+    ) -> Result<()> {
+        let plan = self.plan;
         for entry in entries {
             self.counts.begun += 1;
             let started = Instant::now();
@@ -144,17 +171,17 @@ impl Running<'_> {
             let old = old.filter(|old| !old.flags.iter().any(|flag| flag == OUT_OF_TIME));
             let (score, mut times) = match intake.read(entry) {
                 Err(why) => {
-                    let score = grading.blank(&entry.id, GradingResult::Refused { why });
+                    let result = GradingResult::Refused { why };
+                    let score = Score { id: entry.id.clone(), result, ..blank.clone() };
                     if old.as_ref() == Some(&score) {
                         continue;
                     }
                     (score, Times::default())
                 }
                 Ok(accepted) => {
-                    let (code, sources) = accepted.hashes();
-                    let blank = grading.blank(&entry.id, GradingResult::Graded);
+                    let (_, sources) = accepted.hashes();
                     if let Some(old) = old.filter(|old| old.sources == sources)
-                        && let Some(score) = regrade::reweigh(&old, blank)
+                        && let Some(score) = regrade::reweigh(&old, blank.clone())
                     {
                         if old.conditions != score.conditions {
                             record::write(&kept, record::json(&score))?;
@@ -162,8 +189,7 @@ impl Running<'_> {
                         }
                         continue;
                     }
-                    let (score, times) =
-                        grade_once(grading, accepted, by_code.entry(code).or_default())?;
+                    let (score, times) = grade(accepted)?;
                     (Score { id: entry.id.clone(), sources, ..score }, times)
                 }
             };
@@ -180,9 +206,13 @@ impl Running<'_> {
         Ok(())
     }
 
-    fn prepare_conversations(&self, grading: &Grading<'_>, entries: &[&Entry]) -> Result<()> {
+    fn prepare_conversations(
+        &self,
+        grading: &Grading<'_>,
+        intake: &Intake,
+        entries: &[&Entry],
+    ) -> Result<()> {
         let Some(secret) = self.conversations else { return Ok(()) };
-        let intake = grading.workshop.intake(&grading.stages)?;
         for (at, entry) in (1..).zip(entries) {
             if let Ok(accepted) = intake.read(entry)
                 && grading.prepare_conversation(&entry.id, &accepted, secret, &self.plan.out)?
