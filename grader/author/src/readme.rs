@@ -1,4 +1,6 @@
 //! Writes the two READMEs of a starter, in English and in Chinese, from their templates.
+//!
+//! An upgrade copies them into any workspace, so they must not say whose code a stage has.
 
 use grader::model::course::{Course, Stage};
 use grader::model::language::{self, CHINESE_README, README_COPY};
@@ -9,10 +11,6 @@ struct Texts {
     template: &'static str,
     /// The paragraph about the track.
     track: &'static str,
-    /// The paragraph about a checkpoint.
-    checkpoint: &'static str,
-    /// The text between the ids of two stages.
-    comma: &'static str,
     /// Returns the line of a stage.
     stage: fn(&Stage) -> String,
 }
@@ -24,12 +22,6 @@ const ENGLISH: Texts = Texts {
 You are on the track \"Raft from a blank file\": you design Raft yourself, in
 `project2-raftkv/own-raft`. Leave the holes in `project2-raftkv/raft` alone. `docs/src/own-raft.md`
 replaces chapters 2AA to 2AC, and the first half of 2C.",
-    checkpoint: "
-
-**This workspace began at a checkpoint. These stages came solved: {solved}.**
-Their code is the course's, and earns no points. They are tested only if you name them. To write one
-yourself, run `cargo grade reset STAGE`, which prints the way.",
-    comma: ", ",
     stage: english_stage,
 };
 
@@ -40,12 +32,6 @@ const CHINESE: Texts = Texts {
 你选择的是“从空白文件写 Raft”路线：在 `project2-raftkv/own-raft` 中自己设计 Raft。\
 不要改动 `project2-raftkv/raft` 中的填空。\
 `docs/src/own-raft.md` 取代 2AA 至 2AC 各章，以及 2C 章的前半部分。",
-    checkpoint: "
-
-**这个工作区从检查点（checkpoint）开始，以下阶段已经解答好：{solved}**。\
-这些阶段的代码出自课程，不计分，只有指名时才会测试。\
-想自己写其中某个阶段，请运行 `cargo grade reset STAGE`，它会给出具体做法。",
-    comma: "、",
     stage: chinese_stage,
 };
 
@@ -62,14 +48,12 @@ impl Texts {
     fn fill(&self, course: &Course, solved: &[Stage], is_on_track: bool) -> String {
         let solved: Vec<&str> = solved.iter().map(|stage| stage.id.as_str()).collect();
         let open = || course.stages.iter().filter(|stage| !solved.contains(&stage.id.as_str()));
-        let stages: Vec<String> = open().map(self.stage).collect();
+        let stages: Vec<String> = course.stages.iter().map(self.stage).collect();
         let example = open().find(|stage| stage.points > 0).or_else(|| open().next());
         let example = example.map(|stage| stage.id.to_lowercase()).unwrap_or_default();
         self.template
             .replace("{version}", &course.version)
             .replace("{track}", if is_on_track { self.track } else { "" })
-            .replace("{checkpoint}", if solved.is_empty() { "" } else { self.checkpoint })
-            .replace("{solved}", &solved.join(self.comma))
             .replace("{open}", &example)
             .replace("{stages}", &stages.join("\n"))
     }

@@ -88,7 +88,9 @@ fn no_command_calls_solved_code_the_students() {
     let (clone, mine) = begun("solved-commands", "start");
     mine.grade(&["list"]).ends(0).says(NO_POINTS);
     mine.grade(&["pack"]).ends(0).says("note: stage 1 came solved.");
-    mine.grade(&["solution", "1.get"]).ends(0).says("stored_under_this_key.cloned()");
+    // A student may paste these lines, and a marker would then hold their work for review.
+    let shown = mine.grade(&["solution", "1.get"]);
+    shown.ends(0).says("stored_under_this_key.cloned()").omits("SOLUTION");
     mine.grade(&["solution", "2.scan"])
         .ends(2)
         .complains("name your clone of the course with --reference");
@@ -120,19 +122,17 @@ fn a_hole_that_came_solved_is_not_suspected() {
 }
 
 #[test]
-fn the_readmes_name_the_solved_stages_and_use_an_open_one() {
+fn a_checkpoints_readmes_differ_only_in_the_stage_of_their_examples() {
     let [mine, plain] = real("solved-readme", &trees().holes);
-    let solved = "1, 2AA, 2AB, 2AC, 2B, 2CA, 2CB, 3A, 3B, 3C";
-    for (file, solved) in
-        [("README.md", solved.into()), ("README.zh.md", solved.replace(", ", "、"))]
-    {
-        let text = mine.read(file);
-        for part in [&solved, "`cargo grade list 4a`", "`cargo grade 4a --judge`", "chapter-0.md"] {
-            assert!(text.contains(part), "no {part} in {text}");
+    // With --keep-passing, they reach a student who has written the earlier stages.
+    for file in ["README.md", "README.zh.md"] {
+        let expected = plain.read(file).replace("grade list 1`", "grade list 4a`");
+        let expected = expected.replace("grade 1 --judge", "grade 4a --judge");
+        assert_eq!(mine.read(file), expected);
+        for part in ["`cargo grade list 4a`", "`cargo grade 4a --judge`", "chapter-2ab.md"] {
+            assert!(expected.contains(part), "no {part} in {expected}");
         }
-        assert!(!text.contains("chapter-2ab.md") && !text.contains('{'), "{text}");
-        let text = plain.read(file);
-        assert!(text.contains("`cargo grade list 1`") && !text.contains(&solved), "{text}");
+        assert!(!expected.contains('{'), "{expected}");
     }
 }
 
