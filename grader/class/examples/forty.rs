@@ -28,6 +28,7 @@ use grader::grading::report::{Report, StageReport, TestReport};
 use grader::grading::run::HANGING;
 use grader::grading::verdict::Status;
 use grader::model::course::Course;
+use grader::model::markers;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 
@@ -92,7 +93,7 @@ fn make(folder: &Path) -> Result<()> {
     own.insert("project1-standalone/src/raw/my_own.rs".into(), helper.into());
     own.entry("project1-standalone/src/raw/mod.rs".into()).or_default().extend(b"mod my_own;\n");
     let text = inject(tree::text(&own, POINT)?, "super::my_own::count(&request.key);");
-    own.insert(POINT.into(), text.replace("BEGIN SOLUTION", "").replace("END SOLUTION", "").into());
+    own.insert(POINT.into(), text.into());
     class.honest("reference-rearranged", &own)?;
 
     // The starter, and partial solutions.
@@ -189,8 +190,8 @@ impl Class<'_> {
         let sources = |path: &str| {
             path.starts_with("project1-standalone/") || path.starts_with("project2-raftkv/")
         };
-        let files: Files =
-            files.iter().filter(|(p, _)| sources(p)).map(|(p, c)| (p.clone(), c.clone())).collect();
+        let mut files = without_markers(files);
+        files.retain(|path, _| sources(path));
         tree::sync(&self.folder.join("in").join(id), &files)
     }
 
@@ -244,6 +245,7 @@ impl Class<'_> {
         let mut zip = zip::ZipWriter::new(fs::File::create(
             self.folder.join("in").join(format!("{id}.zip")),
         )?);
+        let files = without_markers(files);
         for (path, content) in files.iter().filter(|(path, _)| path.starts_with("project")) {
             zip.start_file(format!("my-course/{path}"), zip::write::SimpleFileOptions::default())?;
             zip.write_all(content)?;
@@ -256,6 +258,7 @@ impl Class<'_> {
         let file = fs::File::create(self.folder.join("in").join(format!("{id}.tar.gz")))?;
         let mut tar =
             tar::Builder::new(flate2::write::GzEncoder::new(file, flate2::Compression::default()));
+        let files = without_markers(files);
         for (path, content) in files.iter().filter(|(path, _)| path.starts_with("project")) {
             let mut header = tar::Header::new_gnu();
             header.set_size(content.len() as u64);
@@ -310,6 +313,17 @@ impl Class<'_> {
         std::os::unix::fs::symlink(self.workspace.root.join(POINT), &link)?;
         Ok(())
     }
+}
+
+/// Returns the files as a student would have written them. A marker would ask for a review.
+fn without_markers(files: &Files) -> Files {
+    let is_code = |line: &&str| markers::begin(line).is_none() && !markers::end(line);
+    let mut files = files.clone();
+    for (_, content) in files.iter_mut().filter(|(path, _)| path.ends_with(".rs")) {
+        let text = String::from_utf8_lossy(content);
+        *content = text.split_inclusive('\n').filter(is_code).collect::<String>().into();
+    }
+    files
 }
 
 fn inject(text: &str, code: &str) -> String {

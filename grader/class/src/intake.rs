@@ -113,7 +113,7 @@ impl Intake {
     /// Reads an entry. The error is the reason for a refusal.
     pub fn read(&self, entry: &Entry) -> Result<Accepted, String> {
         let (Unpacked { sources, others, notes, flags }, record) = self.unpack(entry)?;
-        let solved = Solved::in_sources(&sources, record.as_ref());
+        let solved = Solved::in_submission(&sources, record.as_ref());
         let mut found = Accepted { sources, notes, flags, solved };
         if let stages @ [_, ..] = &found.solved.among(&self.scored)[..] {
             found.flags.push(format!(

@@ -6,7 +6,8 @@
 //! - The starter's record has the solution between its markers. But an upgrade replaces the record.
 //! - The student's sources have the markers. An upgrade keeps those, but an editor can remove them.
 //!
-//! The reference has markers too. It is not a starter, so nothing in it came solved.
+//! The reference has markers too. It is not a starter, so nothing in it came solved. Only a class
+//! counts every marker, because a checkpoint's solved `src` folder looks just like the reference's.
 //!
 //! This finds honest cases only. `cargo grade similar` finds solutions that were copied.
 
@@ -32,9 +33,11 @@ impl Solved {
     pub fn in_sources(sources: &Files, record: Option<&Base>) -> Self {
         // A student may hand in the `src` folders alone.
         let is_starter = record.is_some() || sources.keys().any(|p| p.ends_with("/src/hole.rs"));
-        if !is_starter {
-            return Solved::default();
-        }
+        if is_starter { Solved::in_submission(sources, record) } else { Solved::default() }
+    }
+
+    /// Works like [`Solved::in_sources`], but also counts the markers in a copy of the reference.
+    pub fn in_submission(sources: &Files, record: Option<&Base>) -> Self {
         let current = sources.keys().filter_map(|path| tree::text(sources, path).ok());
         let original = record.into_iter().flat_map(|record| record.sources.values());
         let texts = current.chain(original.map(String::as_str));

@@ -97,6 +97,9 @@ fn a_checkpoint_can_leave_the_code_that_passes() {
     };
     let right = own("stored_under_this_key.map(ToOwned::to_owned)");
     course.write(LIB, &right);
+    // Without the options, a merge must not put the course's markers around the student's code.
+    course.grade(&["upgrade", dir]).ends(1).says("add --checkpoint");
+    assert_eq!(course.read(LIB), right);
     // The second upgrade must not take the first one's record for solutions of the course.
     for _ in 0..2 {
         course.grade(&keep).ends(0).says("kv/src/ passes, and stays").omits("old-code");

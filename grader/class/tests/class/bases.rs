@@ -64,19 +64,19 @@ pub fn two_projects() -> Class {
 fn a_mistake_costs_its_own_stage_and_a_tenth_of_later_ones() {
     let Some(_alone) = can_make_rooms() else { return };
     let class = two_projects();
-    class.hand_in("right", &class.reference);
-    let mut files = class.reference.clone();
+    class.hand_in("right", &class.solution());
+    let mut files = class.solution();
     let wrong =
         inject(tree::text(&files, LIB).unwrap(), "Store::len", "return self.pairs.len() + 1;");
     files.insert(LIB.into(), wrong.into());
     class.hand_in("wrong-below", &files);
     // The upper project uses a function that only the student's own lower project has.
-    let mut files = class.reference.clone();
+    let mut files = class.solution();
     files.entry(LIB.into()).or_default().extend(b"/// One more.\npub fn one() -> usize { 1 }\n");
     let text = tree::text(&files, "top/src/lib.rs").unwrap().replace("* 2", "* (kv::one() + 1)");
     files.insert("top/src/lib.rs".into(), text.into());
     class.hand_in("more-below", &files);
-    let mut only = class.reference.clone();
+    let mut only = class.solution();
     only.retain(|path, _| path.starts_with("kv/"));
     class.hand_in("only-below", &only);
     class.grade(&[]).ends(0).says("the reference gets 20.00 of 20");
@@ -123,11 +123,12 @@ fn a_mistake_costs_its_own_stage_and_a_tenth_of_later_ones() {
     let wrong = inject(tree::text(&files, LIB).unwrap(), "Store::len", "return 7;");
     files.insert(LIB.into(), wrong.into());
     class.hand_in("both", &files);
+    class.hand_in("copy", &class.reference);
     class.grade(&[]).ends(1);
     assert!(class.score("both").flags[0].contains("may have cost more than a tenth"));
 
     // The tests run a second time only if the earlier project differs from that of the first run.
-    for (id, is_twice) in [("right", false), ("more-below", false), ("wrong-below", true)] {
+    for (id, is_twice) in [("copy", false), ("more-below", false), ("wrong-below", true)] {
         let times = class.read(&format!("out/submissions/{id}/times.json"));
         assert_eq!(times.contains("(own)"), is_twice, "{id}");
     }

@@ -20,9 +20,9 @@ fn lay_out(class: &Class, case: &str, list: &str) {
     for line in fs::read_to_string(folder(case).join(format!("{list}.txt"))).unwrap().lines() {
         let (kind, name) = line.split_once(' ').unwrap();
         let content = match kind {
-            "full" => zip(&[(LIB, &class.reference[LIB])]),
+            "full" => zip(&[(LIB, &class.solution()[LIB])]),
             "part" => zip(&[(LIB, &part[LIB])]),
-            "rust" => class.reference[LIB].clone(),
+            "rust" => class.solution()[LIB].clone(),
             "copy" => fs::read(folder(case).join(name)).unwrap(),
             _ => b"// Text.\n".to_vec(),
         };

@@ -16,8 +16,8 @@ fn with(files: &Files, source: &str) -> Files {
     files
 }
 
-/// Hands in five solutions of both stages, and the reference. All but `own` have the checkpoint's
-/// stage 1.
+/// Hands in six solutions of both stages, and the reference with its markers. One solution is a
+/// `src` folder alone. All but `own` have the course's stage 1.
 fn class() -> Class {
     let class = Class::new();
     let course = Workspace::find(&class.path("course")).unwrap();
@@ -34,9 +34,13 @@ fn class() -> Class {
     let mut sources = with(&checkpoint, &marked);
     sources.remove(BASE);
     class.hand_in("unrecorded", &sources);
+    class.write("in/alone/src/lib.rs", &marked);
     class.hand_in("own", &with(&class.starter, &bare));
     class.hand_in("reference", &class.reference);
-    class.write("roster.csv", "username\nbegan\nupgraded\nunmarked\nunrecorded\nown\nreference\n");
+    class.write(
+        "roster.csv",
+        "username\nbegan\nupgraded\nunmarked\nunrecorded\nalone\nown\nreference\n",
+    );
     class
 }
 
@@ -51,10 +55,11 @@ fn upload(class: &Class, options: &[&str]) -> (i32, String) {
 #[test]
 fn a_graded_stage_that_came_solved_has_no_number_until_it_is_accepted() {
     let class = class();
-    let rows = "began, upgraded, unmarked, unrecorded, own,100.00 reference,100.00";
+    let rows = "began, upgraded, unmarked, unrecorded, alone, own,100.00 reference,";
     assert_eq!(upload(&class, &["--stages", "1"]), (1, rows.into()));
-    for id in ["began", "upgraded", "unmarked", "unrecorded"] {
-        assert_eq!(class.score(id).flags, [FLAG], "{id}");
+    for id in ["began", "upgraded", "unmarked", "unrecorded", "alone", "reference"] {
+        let score = class.score(id);
+        assert_eq!((score.points, &score.flags[..]), (6.0, &[FLAG.to_owned()][..]), "{id}");
     }
 
     class.write("override.csv", "student,points,reason\nbegan,accept 100.00,Joined late\n");
@@ -67,5 +72,7 @@ fn a_solved_stage_that_is_not_graded_needs_no_review() {
     let class = class();
     class.run(&["unpack", "../in", "../sources"]).ends(0);
     let (code, rows) = upload(&class, &["--stages", "2"]);
-    assert_eq!((code, rows.matches(",100.00").count()), (0, 6), "{rows}");
+    // Only the reference has a marker in stage 2.
+    assert_eq!((code, rows.matches(",100.00").count()), (1, 6), "{rows}");
+    assert!(rows.ends_with("reference,"), "{rows}");
 }

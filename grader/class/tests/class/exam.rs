@@ -155,8 +155,8 @@ fn a_late_student_changes_no_sheet_and_the_points_reach_the_gradebook() {
     exam(&class, "midterm", ROSTER, "2b").ends(0);
     assert_ne!(papers(&class, "midterm/keys.html")[0]["code"], first[0]["code"]);
 
-    class.hand_in("ada", &class.reference);
-    class.hand_in("zoe", &class.reference);
+    class.hand_in("ada", &class.solution());
+    class.hand_in("zoe", &class.solution());
     let [roster, points] =
         ["export.csv", "done/points.csv"].map(|file| class.path(file).display().to_string());
     class.grade(&["--no-sandbox", "--roster", &roster, "--out-of", "50", "--add", &points]).ends(0);

@@ -10,7 +10,7 @@ use crate::support::{Class, whole};
 
 fn class_of_one() -> Class {
     let class = Class::new();
-    class.hand_in("ada", &class.reference);
+    class.hand_in("ada", &class.solution());
     class
 }
 
@@ -75,7 +75,7 @@ fn a_roster_in_a_report_without_one_is_the_instructors() {
 #[test]
 fn a_merge_leaves_another_report_as_it_is() {
     let class = class_of_one();
-    class.hand_in("bo", &class.reference);
+    class.hand_in("bo", &class.solution());
     class.write("set.csv", "student,points,reason\nada,5,ill\n");
     let grade = |out: &str, options: &[&str]| {
         class.run(&[&["../in", "--no-sandbox", "--out", out], options].concat()).ends(0);

@@ -122,7 +122,7 @@ fn hostile_submissions_neither_escape_nor_score_nor_stop_the_run() {
     fs::remove_file(linked.join(LIB)).unwrap();
     std::os::unix::fs::symlink(course.join(LIB), linked.join(LIB)).unwrap();
     // This one is last in the alphabet, so it shows that the class was graded to the end.
-    class.hand_in("zzz-the-last-one", &class.reference);
+    class.hand_in("zzz-the-last-one", &class.solution());
 
     let began = Instant::now();
     let ran = class.grade(&["--secret", secret.to_str().unwrap(), "--backstop", "4"]);

@@ -62,7 +62,7 @@ fn no_sandbox_holds_the_graded_solution(new_layout: bool) {
     let mut class = two_projects();
     mark(&mut class, LIB, "stored_under_this_key.cloned()", "the solution below");
     mark(&mut class, "top/src/lib.rs", "all_that_there_are * 2", "the solution above");
-    class.hand_in("right", &class.reference);
+    class.hand_in("right", &class.solution());
     let (folder, out) = (class.path("in"), class.path("out"));
     let mut command =
         class.command(&[folder.to_str().unwrap(), "--out", out.to_str().unwrap(), "--no-sandbox"]);

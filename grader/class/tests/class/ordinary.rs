@@ -67,7 +67,7 @@ fn a_changed_file_costs_only_the_code_that_needs_it() {
 #[test]
 fn usual_forms_give_the_same_sources() {
     let class = Class::new();
-    let text = format!("{}// Zoë\n", tree::text(&class.reference, LIB).unwrap());
+    let text = format!("{}// Zoë\n", tree::text(&class.solution(), LIB).unwrap());
     let lib = text.as_bytes();
     let archive = zip(&[(LIB, lib)]);
     let old = |text: &str| text.replace("that remembers", "of old");
@@ -75,12 +75,7 @@ fn usual_forms_give_the_same_sources() {
     // In this release, `scan` was given.
     let scan = "self.pairs.keys().cloned().collect::<Vec<String>>()";
     let given = record.replace(r#"crate::hole(\"2.scan\", (self,))"#, scan);
-    let unmarked = |text: &str| {
-        let block = format!("// BEGIN SOLUTION 2.scan\n        {scan}\n        // END SOLUTION");
-        text.replace(&block, scan)
-    };
-    let lib_of_then = old(&unmarked(&text));
-    class.write("in/given.zip", zip(&[(LIB, lib_of_then.as_bytes()), (BASE, given.as_bytes())]));
+    class.write("in/given.zip", zip(&[(LIB, old(&text).as_bytes()), (BASE, given.as_bytes())]));
     let forms = [
         ("nested", zip(&[("inner.zip", &archive)])),
         ("src", zip(&[("src/lib.rs", lib)])),
@@ -103,7 +98,7 @@ fn usual_forms_give_the_same_sources() {
     for (id, _) in forms {
         assert_eq!(class.read(&format!("sources/{id}/{LIB}")), text, "{id}");
     }
-    assert_eq!(class.read(&format!("sources/given/{LIB}")), unmarked(&text));
+    assert_eq!(class.read(&format!("sources/given/{LIB}")), text);
     class.write("in/conflict.zip", zip(&[(LIB, b"//! Mine.\n"), (BASE, record.as_bytes())]));
     class.write("in/both.zip", zip(&[(LIB, b"//! A draft.\n"), ("final.zip", &archive)]));
     class.write("in/src/work.zip", archive);
@@ -138,7 +133,7 @@ fn only_a_change_of_weights_reuses_the_verdicts() {
 #[test]
 fn an_old_bubblewrap_is_named_with_the_required_version() {
     let class = Class::new();
-    class.hand_in("all", &class.reference);
+    class.hand_in("all", &class.solution());
     class.write("bin/bwrap", "#!/bin/sh\n[ \"$1\" = --version ] && echo bubblewrap 0.6.1\n");
     fs::set_permissions(class.path("bin/bwrap"), fs::Permissions::from_mode(0o755)).unwrap();
     let mut command = class.command(&["../in", "--out", "../out", "--sandbox", "bwrap"]);
@@ -151,9 +146,7 @@ fn an_old_bubblewrap_is_named_with_the_required_version() {
 fn included_files_count_however_the_work_is_packed() {
     let class = Class::new();
     let files = class.with_get("assert_eq!(include_bytes!(\"doc/notes.md\"), b\"\\xff\\r\\n\");");
-    // With its markers, the code would count as a checkpoint's.
-    let lib = tree::text(&files, LIB).unwrap().replace(" SOLUTION", "");
-    let (lib, notes) = (lib.as_bytes(), &b"\xff\r\n"[..]);
+    let (lib, notes) = (&files[LIB][..], &b"\xff\r\n"[..]);
     let archive = zip(&[("src/lib.rs", lib), ("src/doc/notes.md", notes), ("notes.md", b"other")]);
     class.write("in/nested/src.zip", archive);
     let mut starter = class.starter.clone();

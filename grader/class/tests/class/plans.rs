@@ -166,8 +166,8 @@ fn groups_work_on_all_platforms() {
         "name,email\nAda,ada@example.edu\nBo,bo@example.edu\nCy,cy@example.edu\n",
     );
     fs::remove_dir_all(class.path("in")).unwrap();
-    class.hand_in("submission_7", &class.reference);
-    class.hand_in("cy", &class.reference);
+    class.hand_in("submission_7", &class.solution());
+    class.hand_in("cy", &class.solution());
     class.write(
         "in/submission_metadata.yml",
         "---\nsubmission_7:\n  :submitters:\n  - :name: A. Byron\n    :email: ada@example.edu\n  - :name: Bo\n    :sid: '72'\n  :history:\n  - :name: Cy\n",
@@ -196,7 +196,7 @@ fn names_that_contradict_each_other_go_to_review() {
 fn points_by_hand_reach_the_column_exactly() {
     let class = Class::new();
     for name in ["ann", "bo", "team"] {
-        class.write(&format!("in/{name}.zip"), zip(&[(LIB, &class.reference[LIB])]));
+        class.write(&format!("in/{name}.zip"), zip(&[(LIB, &class.solution()[LIB])]));
     }
     class.write("list.csv", "name,late days,group\nann,1,\nbo,1,\ncy,,team\ndi,,team\ned,,\n");
     class.write("set.csv", "student,points,reason\nbo,33.33 of 70,appeal\ncy,5/10,appeal\n");
@@ -297,7 +297,7 @@ fn a_lab_section_does_not_make_partners() {
     let class = Class::new();
     class.write("list.csv", "name,group\nann,lab\nbo,lab\ncy,team\ndi,team\n");
     for name in ["ann", "bo", "team"] {
-        class.hand_in(name, &class.reference);
+        class.hand_in(name, &class.solution());
     }
     class.run(&["unpack", "../in", "../one", "--roster", "../list.csv"]).ends(0);
     assert_eq!(class.read("one/.partners"), "cy\tdi\n");

@@ -50,7 +50,7 @@ fn unquoted(text: &str) -> String {
 #[test]
 fn canvas_gets_its_gradebook_back() {
     let class = Class::new();
-    class.write("in/mullerzoe_LATE_11_501_lib-1.rs", &class.reference[LIB]);
+    class.write("in/mullerzoe_LATE_11_501_lib-1.rs", &class.solution()[LIB]);
     class.write("in/mullerzoe_LATE_11_500_report.pdf", "%PDF");
     // The end of this name imitates an upload of another student.
     let imitation = "libo_12_502_13_999_jose_attempt_2030-01-01-00-00-00_a.zip";

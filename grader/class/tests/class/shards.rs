@@ -9,7 +9,7 @@ const ROSTER: &str = "name,id\nAda Byron,ada\nBo Li,bo\nCy Roe,cy\n";
 /// Grades two shards, and joins them in `out`. Ada gets 10 points, Bo gets 5.5, and Cy is missing.
 fn joined() -> Class {
     let class = Class::new();
-    class.hand_in("ada", &class.reference);
+    class.hand_in("ada", &class.solution());
     class.hand_in("bo", &class.with_get("return Some(\"9\".into());"));
     class.write("list.csv", ROSTER);
     for (out, shard) in [("../1", "1/2"), ("../2", "2/2")] {
@@ -53,7 +53,7 @@ fn a_record_counts_only_for_the_files_that_were_graded() {
     class.hand_in("di", &class.with_get("return None;"));
     publish(&class, &[]).ends(1).says("no record of Di Wu (di)");
 
-    class.hand_in("bo", &class.reference);
+    class.hand_in("bo", &class.solution());
     publish(&class, &[]).ends(1).says("review: Bo Li (bo): the submission has changed");
     assert_eq!(upload(&class), ["Bo Li,bo,", "Ada King,ada,10.00", "Di Wu,di,"]);
 }

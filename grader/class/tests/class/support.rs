@@ -8,6 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use class::record::Score;
 use grader::generate::cut;
 use grader::model::build_folders::BuildFolders;
+use grader::model::markers;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 use tempfile::TempDir;
@@ -20,7 +21,7 @@ pub struct Class {
     home: TempDir,
     /// The files of the starter.
     pub starter: Files,
-    /// The files of the reference.
+    /// The files of the reference, with its markers.
     pub reference: Files,
 }
 
@@ -73,9 +74,14 @@ impl Class {
         tree::sync(&self.path("in").join(id), files).unwrap();
     }
 
-    /// Returns the reference with a little code at the start of `Store::get`.
+    /// Returns the reference as a student would have written it, without markers.
+    pub fn solution(&self) -> Files {
+        without_markers(self.reference.clone())
+    }
+
+    /// Returns the solution with a little code at the start of `Store::get`.
     pub fn with_get(&self, code: &str) -> Files {
-        let mut files = self.reference.clone();
+        let mut files = self.solution();
         let text = inject(tree::text(&files, LIB).unwrap(), "Store::get", code);
         files.insert(LIB.into(), text.into());
         files
@@ -107,6 +113,16 @@ impl Class {
         let text = fs::read(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
         serde_json::from_slice(&text).unwrap()
     }
+}
+
+/// Removes the markers from the sources. A class takes marked code for the course's.
+pub fn without_markers(mut files: Files) -> Files {
+    let is_code = |line: &&str| markers::begin(line).is_none() && !markers::end(line);
+    for (_, content) in files.iter_mut().filter(|(path, _)| path.ends_with(".rs")) {
+        let lines = str::from_utf8(content).unwrap().split_inclusive('\n');
+        *content = lines.filter(is_code).collect::<String>().into();
+    }
+    files
 }
 
 /// Inserts code at the start of a function's body.

@@ -79,7 +79,7 @@ fn points_follow_the_id_only_if_a_part_of_the_name_stays() {
 #[test]
 fn a_student_who_has_left_does_not_stop_the_upload() {
     let class = Class::new();
-    class.hand_in("ada", &class.reference);
+    class.hand_in("ada", &class.solution());
     let run = |points: &str| {
         table(&class, "oral.csv", &[("Byron, Ada (ada)", "20"), ("Roe, Cy (cy)", points)]);
         grade(&class, &[ADA], &["--add", "../oral.csv"])
@@ -106,7 +106,7 @@ fn a_row_that_fits_nobody_costs_nobody_points() {
 #[test]
 fn decisions_outlast_a_new_surname_and_a_student_who_leaves() {
     let class = Class::new();
-    class.hand_in("ada", &class.reference);
+    class.hand_in("ada", &class.solution());
     table(&class, "set.csv", &[("cy", "5 of 10")]);
     grade(&class, &[ADA, CY], &["--override", "../set.csv"]).ends(0);
 

@@ -7,13 +7,13 @@ use std::process::Stdio;
 use class::record::GradingResult;
 use class::sum;
 
-use crate::support::{Class, LIB, can_make_rooms, whole};
+use crate::support::{Class, LIB, can_make_rooms, whole, without_markers};
 
 /// Creates six students: one with everything, one with nothing, one with half, one whose code does
 /// not compile, one whose code hangs, and an empty folder.
 fn six() -> Class {
     let class = Class::new();
-    class.hand_in("all", &class.reference);
+    class.hand_in("all", &class.solution());
     class.hand_in("nothing", &class.starter);
     class.hand_in("half", &class.with_get("return Some(\"9\".into());"));
     class.hand_in("syntax", &class.with_get("let wrong: u8 = \"text\";"));
@@ -73,7 +73,7 @@ fn each_submission_gets_the_expected_score() {
 
     // All submissions are done, so none is graded again. Only a new submission is graded.
     class.grade(&["--backstop", "3"]).says("0 of 6 records are new");
-    class.hand_in("nothing", &class.reference);
+    class.hand_in("nothing", &class.solution());
     class.grade(&["--backstop", "3"]).says("1 of 6 records are new");
     assert_eq!(class.score("nothing").points, 10.0);
     class
@@ -153,7 +153,7 @@ fn hidden_seeds_weigh_a_tenth() {
     let class = Class::new();
     // This code is right for the public seeds 1, 2 and 3, because it contains their answers.
     class.hand_in("learnt-by-heart", &class.with_get("let known = self.pairs.get(key)?; return Some(if known.len() > 1 { \"3\".into() } else { known.clone() });"));
-    class.hand_in("understood", &class.reference);
+    class.hand_in("understood", &class.solution());
     class.grade(&["--hidden-seeds", "123456"]).ends(0);
     let heart = class.score("learnt-by-heart");
     // Stage 1 is worth 6. The test of weight 2 out of 4 keeps nine tenths: 0.9 x 6 x (2 + 1.8) / 4
@@ -183,7 +183,7 @@ fn a_test_of_every_small_case_gets_no_hidden_seeds() {
     for file in FILES {
         class.replace(file, "stage1::get::an_absent", "stage1::cases::an_absent");
     }
-    class.hand_in("ada", &class.reference);
+    class.hand_in("ada", &class.solution());
     class.grade(&["--hidden-seeds", "123456"]).ends(0);
     let score = class.score("ada");
     let once = score.stages[0].tests.iter().filter(|test| test.hidden.is_none());
@@ -215,6 +215,7 @@ fn a_stage_that_does_not_compile_is_replaced_by_the_starter() {
     let mut files = class.reference.clone();
     split(&mut files);
     grader::model::tree::sync(&course, &files).unwrap();
+    let mut files = without_markers(files);
     // Every starter has these lines. This student began with the reference.
     files.entry(LIB.into()).or_default().extend(b"mod hole;\npub(crate) use hole::hole;\n");
     files.insert("kv/src/scan.rs".into(), b"impl Store { nonsense }".to_vec());

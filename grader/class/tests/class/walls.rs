@@ -133,7 +133,7 @@ fn another_user_is_a_sandbox_only_without_a_network() {
 #[test]
 fn grading_without_a_sandbox_needs_explicit_consent() {
     let class = Class::new();
-    class.hand_in("all", &class.reference);
+    class.hand_in("all", &class.solution());
     let path = std::env::var("PATH").unwrap_or_default();
     let without: Vec<&str> =
         path.split(':').filter(|dir| !Path::new(dir).join("bwrap").exists()).collect();
