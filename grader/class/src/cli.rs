@@ -6,6 +6,9 @@
 //! - 1: a person must review at least one submission, or points that fit no student.
 //! - 2: the class could not be graded.
 
+#[cfg(test)]
+mod sequences;
+
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -278,7 +281,12 @@ fn grade(class: Class, plain: bool, context: &Context<'_>) -> Result<ExitCode> {
         book.continues(&earlier, out, &stages)?;
         folders::check_report(out, &book)?;
     }
-    let decided = book.plan(stages.iter().filter(|s| !s.extra).map(|s| s.points).sum())?;
+    let worth = stages.iter().filter(|s| !s.extra).map(|s| s.points).sum();
+    let mut decided = book.plan(worth)?;
+    // A saved roster that today's rules refuse must not stop the one that replaces it.
+    if let Ok(before) = earlier.plan(worth) {
+        decided.stop_at_losses(&before);
+    }
     say(&decided.summary(&stages, &ignored));
     if class.plan {
         say(&decided.table());
@@ -347,7 +355,14 @@ fn offer_oral_table(book: &Gradebook, out: &Path, say: &dyn Fn(&str)) -> Result<
 fn merge(out: &Path, shards: &[PathBuf], say: &dyn Fn(&str)) -> Result<ExitCode> {
     let mut book = Gradebook::load(&shards[0])?;
     for shard in &shards[1..] {
-        if !book.absorb(Gradebook::load(shard)?) {
+        let other = Gradebook::load(shard)?;
+        if let Some(id) = book.with_other_files(&other) {
+            bail!(
+                "{} has other files of {id} than the shards before it; run all shards on the same download",
+                shard.display()
+            );
+        }
+        if !book.absorb(other) {
             bail!(
                 "{} has another roster or other overrides than {}; run all shards with the same options",
                 shard.display(),
@@ -362,7 +377,7 @@ fn merge(out: &Path, shards: &[PathBuf], say: &dyn Fn(&str)) -> Result<ExitCode>
         earlier.entries.clear();
         if !book.absorb(earlier) {
             bail!(
-                "{} is a report with another roster or other points by hand; name a new folder for the combined report",
+                "{} is a report with another roster or other points by hand; name a new folder for the combined report, and give the shards all late days, overrides and added points",
                 out.display()
             );
         }

@@ -19,6 +19,14 @@ const PUBLISHED: &str = "published.json";
 /// The flag of a score whose verdicts do not apply.
 pub(crate) const STALE: &str =
     "it was graded under other conditions than the last run; grade the whole class again";
+/// The flag of a score whose submission is no longer the one in the download.
+pub(crate) const CHANGED: &str =
+    "the submission has changed since it was graded, so it needs a regrade";
+
+/// Returns true if a score is not the result of today's files and tests.
+pub(crate) fn is_outdated(score: &Score) -> bool {
+    score.flags.iter().any(|flag| flag == STALE || flag == CHANGED)
+}
 
 /// Returns true if the same code gets the same verdicts under both conditions.
 pub(crate) fn same_verdicts(one: &Conditions, other: &Conditions) -> bool {

@@ -130,10 +130,17 @@ pub(crate) fn run_entries(
         .and_then(|file| file.lock().map(|()| file))
         .context("the workshop cannot be locked")?;
     running.entries = mine.len();
-    let mut sorted = tracks.sort(mine)?;
-    sorted.sort_by_key(|(_, entries)| entries.is_empty());
-    let mut blanks = Vec::new();
+    // The reports of a partial run also have the earlier records of the other entries.
+    let is_mine = |entry: &&Entry| mine.iter().any(|own| own.id == entry.id);
+    let is_reported = |entry: &&Entry| is_mine(entry) || score_file(&plan.out, &entry.id).is_file();
+    let mut sorted = tracks.sort(book.entries.iter().filter(is_reported).collect())?;
+    sorted.sort_by_key(|(_, entries)| !entries.iter().any(is_mine));
+    let (mut blanks, mut unchecked) = (Vec::new(), Vec::new());
     for (reference, entries) in sorted {
+        let (entries, others): (Vec<_>, Vec<_>) = entries.into_iter().partition(is_mine);
+        if !others.is_empty() {
+            unchecked.push((others, backend.intake(&reference, &plan.stages)?));
+        }
         // A track without entries in this run may have records, whose conditions need a check.
         let is_on_track = grader::model::track::is_on(&reference);
         let is_its = |score: &Score| tracks::is_marked(&score.conditions) == is_on_track;
@@ -147,6 +154,9 @@ pub(crate) fn run_entries(
     let Counts { graded, mut reweighed, same, .. } = running.counts;
     let mut scores = load(&plan.out, |id| book.lists(id))?;
     reweighed += update_others(&mut scores, &blanks, &plan.out)?;
+    for (others, intake) in unchecked {
+        recorded::flag_changed(&mut scores, &others, &intake);
+    }
     if reweighed > 0 {
         say(&format!("{reweighed} sums were recomputed from the recorded verdicts\n"));
     }

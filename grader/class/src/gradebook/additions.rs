@@ -103,6 +103,7 @@ impl<'a> Plan<'a> {
                 } else {
                     continue;
                 };
+                self.sittings.extend([&first.name, &second.name]);
                 for row in graded.iter_mut().filter(|r| r.gains_from(first) && r.gains_from(second))
                 {
                     row.doubts.push(format!(

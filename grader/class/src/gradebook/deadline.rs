@@ -44,18 +44,21 @@ fn started(days: f64) -> f64 {
 }
 
 /// Returns the lateness of each student with a submission, by id. `grace` is in minutes.
+/// `had_column` is true if only an earlier roster had the column `late days`.
 pub(super) fn decide<'a>(
     roster: &Roster,
     entries: &'a [Entry],
     due: Option<&Due>,
     grace: f64,
+    had_column: bool,
 ) -> BTreeMap<&'a str, Lateness> {
-    let mut rules = Rules { due, grace, is_confirmed: false };
+    let has_typed_days = had_column || roster.has_late_days();
+    let mut rules = Rules { due, grace, has_typed_days, is_confirmed: false };
     rules.is_confirmed = roster.students.values().any(|student| !rules.has_other_date(student));
     let mut teams = BTreeMap::<&str, Vec<_>>::new();
     for entry in entries.iter().filter(|entry| !entry.upload.is_empty()) {
         if let Some(student) = entry.row.and_then(|row| roster.students.get(&row)) {
-            let lateness = match rules.contradiction(roster, student, entry) {
+            let lateness = match rules.contradiction(student, entry) {
                 Some(why) => Lateness { doubt: Some(why), ..Lateness::default() },
                 None => rules.lateness(student, entry.time.as_deref().unwrap_or(&student.time)),
             };
@@ -81,6 +84,8 @@ pub(super) fn decide<'a>(
 struct Rules<'a> {
     due: Option<&'a Due>,
     grace: f64,
+    /// True if the instructor enters late days, so that Canvas's mark for late work asks for them.
+    has_typed_days: bool,
     /// False if Moodle's date differs from `--due` for every student. Then such a date may be the
     /// deadline of the class, and not a personal one.
     is_confirmed: bool,
@@ -93,7 +98,7 @@ impl Rules<'_> {
     }
 
     /// Compares the platform's words about a submission in the download with those in the roster.
-    fn contradiction(&self, roster: &Roster, student: &Student, entry: &Entry) -> Option<String> {
+    fn contradiction(&self, student: &Student, entry: &Entry) -> Option<String> {
         if student.late_days.is_some() || student.is_draft {
             return None;
         }
@@ -107,7 +112,7 @@ impl Rules<'_> {
             || number.is_some_and(|n| !student.submission.is_empty() && n != student.submission)
         {
             "the roster lists another submission than the download has"
-        } else if entry.marked_late && roster.has_late_days() {
+        } else if entry.marked_late && self.has_typed_days {
             return Some(format!("Canvas marks it as late; {ENTER}"));
         } else {
             return None;

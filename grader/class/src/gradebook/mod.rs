@@ -14,11 +14,13 @@
 //! Invariant: the written roster gets no number that depends on a guess. A doubt about one student
 //! leaves that student's cell as it is. A doubt about a table or the scale stops the run.
 //! [`deadline`] compares the sources of late days, [`additions`] checks the tables of points, and
-//! [`history`] recognizes the marks of staff. [`turnover`] follows students into a new export.
+//! [`history`] recognizes the marks of staff. [`turnover`] follows students into a new export,
+//! and [`losses`] finds what a new table lacks.
 
 mod additions;
 mod deadline;
 mod history;
+mod losses;
 mod manual;
 mod plan;
 #[cfg(test)]
@@ -125,6 +127,10 @@ pub(crate) struct Gradebook {
     history: BTreeMap<String, History>,
     /// The students of overrides who have left the roster, as the table names them.
     departed: BTreeSet<String>,
+    /// True if an earlier roster had the column `late days`, and the present one lacks it. Canvas's
+    /// mark for late work then still needs a decision.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    had_late_days: bool,
     /// The tables that this command names.
     #[serde(skip)]
     pub table_paths: Vec<PathBuf>,
@@ -222,6 +228,9 @@ impl Gradebook {
             let path = options.roster.as_deref().unwrap_or(Path::new(FILE));
             format!("the roster {} cannot be used", path.display())
         })?;
+        let has_column = |roster: &Option<Roster>| roster.iter().any(Roster::has_late_days);
+        self.had_late_days |= has_column(&earlier.roster().unwrap_or_default());
+        self.had_late_days &= !has_column(&roster);
         let (mut submissions, mut ignored) = inbox::list(folder)?;
         let tables = options.roster.iter().chain(&options.overrides).chain(&options.additions);
         self.table_paths = tables.filter_map(|path| path.canonicalize().ok()).collect();
@@ -298,10 +307,20 @@ impl Gradebook {
         ids.filter(|id| scores.iter().all(|score| score.id != *id)).collect()
     }
 
+    /// Returns a student for whom another shard's download has other files. The late days of the one
+    /// must not be applied to the record of the other.
+    pub fn with_other_files<'a>(&self, other: &'a Gradebook) -> Option<&'a str> {
+        let differs = |theirs: &&Entry| {
+            self.entries.iter().any(|ours| ours.id == theirs.id && ours.upload != theirs.upload)
+        };
+        other.entries.iter().find(differs).map(|entry| entry.id.as_str())
+    }
+
     /// Adds the entries of another shard. Returns false if that shard has other decisions.
     pub fn absorb(&mut self, other: Gradebook) -> bool {
         self.table_names.extend(other.table_names);
         self.departed.extend(other.departed);
+        self.had_late_days |= other.had_late_days;
         self.history.extend(other.history);
         self.entries.extend(other.entries);
         self.entries.sort_by(|a, b| a.id.cmp(&b.id));

@@ -5,7 +5,7 @@
 //! and the written roster has the second. Added points are the column's. An override says which
 //! scale it means, as in `7.5 of 10`, unless both are the same.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, bail};
 
@@ -55,6 +55,8 @@ pub(crate) struct Plan<'a> {
     pub(super) stops: Vec<String>,
     /// The questions for a person about points by hand that fit no student.
     pub(super) strays: Vec<String>,
+    /// The names of the tables that may be two sittings of one exam.
+    pub(super) sittings: BTreeSet<&'a String>,
 }
 
 impl Gradebook {
@@ -64,7 +66,8 @@ impl Gradebook {
         let target = roster.as_ref().map(|roster| roster.target(self.rules.column.as_deref()));
         let target = target.and_then(|found| found.map_err(|e| stops.push(e.to_string())).ok());
         let (worth, rows) = (f64::from(worth), BTreeMap::new());
-        let mut plan = Plan { book: self, roster, target, worth, rows, stops, strays: Vec::new() };
+        let (strays, sittings) = (Vec::new(), BTreeSet::new());
+        let mut plan = Plan { book: self, roster, target, worth, rows, stops, strays, sittings };
         plan.check_columns();
         plan.add_rows()?;
         plan.add_overrides();
@@ -150,7 +153,9 @@ impl<'a> Plan<'a> {
         let due = rules.due.as_deref().map(Due::parse).transpose()?;
         let (grace, mut any_time) = (f64::from(rules.grace.unwrap_or(0)), false);
         let entries = &self.book.entries;
-        let late = self.roster.as_ref().map(|r| deadline::decide(r, entries, due.as_ref(), grace));
+        let had_column = self.book.had_late_days && self.penalty() > 0.0;
+        let decide = |roster| deadline::decide(roster, entries, due.as_ref(), grace, had_column);
+        let late = self.roster.as_ref().map(decide);
         for entry in entries {
             let doubts = entry.flags.clone();
             let mut row = Row {

@@ -1,7 +1,9 @@
 //! Applies a plan to the records of the tests, and writes the reports.
 //!
 //! The order is: the tests' points, less the late days, or the override; then the added points. An
-//! acceptance is about the number before that last step, so it outlasts new tables of points.
+//! acceptance is about the number before that last step, so it outlasts new tables of points. It
+//! says nothing about an outdated record, whose number only grading can find.
+//!
 //! Each result has two versions. The instructor's has all reasons for a review. The student's lacks
 //! those that tell the instructor what to do, or that name the files of other students.
 //!
@@ -70,8 +72,12 @@ impl Plan<'_> {
         let row = self.rows.get(record.id.as_str());
         let numbers =
             row.and_then(|row| self.adjust(row, &mut score, &mut adjustments, &mut private));
+        // An override needs no record.
+        let is_outdated = regrade::is_outdated(record) && row.is_none_or(|row| row.set.is_none());
         if let Some((row, numbers)) = row.zip(numbers) {
-            self.review(row, numbers, &mut score, &mut private);
+            let word = row.decision.and_then(|decision| decision.word);
+            let word = word.filter(|word| !is_outdated || *word == Word::Keep);
+            self.review(row, word, numbers, &mut score, &mut private);
         }
         private.extend(row.into_iter().flat_map(|row| row.doubts.clone()));
         score.notes.splice(..0, adjustments.clone());
@@ -92,7 +98,8 @@ impl Plan<'_> {
         score.flags.extend(private);
         let numbers = numbers.filter(|_| row.is_some_and(|row| !row.is_kept()));
         let cell = numbers.filter(|_| !score.needs_a_person()).map(|numbers| numbers.total);
-        let proposal = numbers.filter(|_| row.is_some_and(|row| row.doubts.is_empty()));
+        let can_be_accepted = !is_outdated && row.is_some_and(|row| row.doubts.is_empty());
+        let proposal = numbers.filter(|_| can_be_accepted);
         Final { score, public, adjustments, cell, proposal: proposal.map(Numbers::proposal) }
     }
 
@@ -106,12 +113,13 @@ impl Plan<'_> {
     fn review(
         &self,
         row: &Row<'_>,
+        word: Option<Word>,
         numbers: Numbers,
         score: &mut Score,
         private: &mut Vec<String>,
     ) {
         let [number, proposal] = [numbers.total, numbers.proposal()].map(|n| format!("{n:.2}"));
-        if let Some((decision, word)) = row.decision.and_then(|row| Some((row, row.word?))) {
+        if let Some((decision, word)) = row.decision.zip(word) {
             let accepted = format!("{:.2}", decision.points);
             if word == Word::Accept && accepted != number && accepted != proposal {
                 private.push(format!("{accepted} was accepted, but the score is now {proposal}"));

@@ -226,6 +226,16 @@ impl Roster {
         self.sheet.column(LATE).is_some()
     }
 
+    /// Returns true if the instructor keeps a column for extensions.
+    pub fn has_extensions(&self) -> bool {
+        self.sheet.column(EXTENSION).is_some()
+    }
+
+    /// Returns true if the roster has the column in which Moodle or Gradescope reports lateness.
+    pub fn reports_lateness(&self) -> bool {
+        self.sheet.column(&[STATUS, DELAY].concat()).is_some()
+    }
+
     /// Returns the students with this name.
     pub fn named(&self, text: &str) -> Vec<Owner> {
         self.names.rows(&fold(text)).map(Owner::student).collect()

@@ -4,17 +4,18 @@
 //! report often had another sandbox or compiler than the machine that adds the points. So here the
 //! records only have to agree with each other, and with the options.
 //!
-//! The download is still read, because a record counts only for the sources that were graded.
+//! The download is still read, because a record counts only for the sources that were graded. That
+//! also holds for the records that a partial run leaves as they are.
 
 use anyhow::{Result, bail, ensure};
 
 use super::{Backend, Plan};
 use crate::gradebook::Gradebook;
+use crate::inbox::Entry;
+use crate::intake::Intake;
 use crate::record::{self, GradingResult, Score, score_file};
+use crate::regrade::{self, CHANGED};
 use crate::tracks::{self, Tracks};
-
-/// The flag of a score whose submission is no longer the one in the download.
-const CHANGED: &str = "the submission has changed since it was graded, so it needs a regrade";
 
 /// Returns the records of the entries in `book`, sorted by id. A new student's work has none.
 /// `earlier` is the gradebook of the last run.
@@ -34,11 +35,7 @@ pub(crate) fn recorded(
         }
         let intake = backend.intake(&reference, &plan.stages)?;
         for entry in entries {
-            let files = intake.read(entry).map(|accepted| accepted.hashes().1);
-            let is_current = |score: &Score| match &files {
-                Ok(sources) => score.sources == *sources,
-                Err(why) => score.result == GradingResult::Refused { why: why.clone() },
-            };
+            let is_current = fits_files(&intake, entry);
             if let Some(mut score) = known.iter().find(|score| score.id == entry.id).cloned() {
                 if !is_current(&score) {
                     score.flags.push(CHANGED.into());
@@ -54,6 +51,25 @@ pub(crate) fn recorded(
     }
     scores.sort_by(|a, b| a.id.cmp(&b.id));
     Ok(scores)
+}
+
+/// Flags the `scores` of the `entries` whose files have changed, unless they are outdated already.
+pub(super) fn flag_changed(scores: &mut [Score], entries: &[&Entry], intake: &Intake) {
+    for score in scores.iter_mut().filter(|score| !regrade::is_outdated(score)) {
+        let entry = entries.iter().find(|entry| entry.id == score.id);
+        if entry.is_some_and(|entry| !fits_files(intake, entry)(score)) {
+            score.flags.push(CHANGED.into());
+        }
+    }
+}
+
+/// Reads an entry, and returns a function that tells whether a record is one of its files.
+fn fits_files(intake: &Intake, entry: &Entry) -> impl Fn(&Score) -> bool + use<> {
+    let files = intake.read(entry).map(|accepted| accepted.hashes().1);
+    move |score| match &files {
+        Ok(sources) => score.sources == *sources,
+        Err(why) => score.result == GradingResult::Refused { why: why.clone() },
+    }
 }
 
 /// Checks that the records can stand in one report, and fit the options and the scale.

@@ -10,7 +10,7 @@ use grader::grading::verdict::Status;
 use grader::model::tree;
 use grader::model::workspace::Workspace;
 
-use crate::support::{Class, Ran, can_make_rooms, whole};
+use crate::support::{Class, LIB, Ran, can_make_rooms, whole};
 
 const PAGE: &str = include_str!("../../../../docs/src/semester.md");
 const WEEKS: &str = include_str!("../../../../docs/src/weeks.md");
@@ -28,7 +28,7 @@ cargo() {
 }
 "#;
 
-/// The part of the students and of Canvas. Ada solves everything. Zoë fails the first assignment in
+/// The part of the students. Ada solves everything. Zoë fails the first assignment in
 /// part, and takes the checkpoint; she is a day late. José hands in nothing.
 const STUDENTS: &str = r#"
 mkdir $A/download
@@ -39,14 +39,21 @@ for student in byronada_11 mullerzoe_LATE_12; do (
     cp ../$N${student%%_*}.rs kv/src/lib.rs
     cargo grade pack $A/download/${student}_90_submission.zip
 ) done
+"#;
+
+/// The part of Canvas, which knows nothing of late days.
+const EXPORT: &str = r#"
 cat > $A/export.csv <<END
-Student,ID,SIS Login ID,Section,Assignment 1 (71),Assignment 2 (72),late days
-    Points Possible,,,,100,100,
-"Byron, Ada",11,ada,A,,,
-"Müller, Zoë",12,zoe,A,,,1
-"Núñez, José",13,jose,A,,,
+Student,ID,SIS Login ID,Section,Assignment 1 (71),Assignment 2 (72)
+    Points Possible,,,,100,100
+"Byron, Ada",11,ada,A,,
+"Müller, Zoë",12,zoe,A,,
+"Núñez, José",13,jose,A,,
 END
 "#;
+
+/// The column that the instructor types into each export.
+const LATE_DAYS: &str = "sed -i '1s/$/,late days/; /Zoë/s/$/,1/' $A/export.csv\n";
 
 /// The instructor's part. The first upload lacks Zoë's conversation.
 const CONVERSATIONS: [&str; 2] = [
@@ -137,9 +144,7 @@ fn semester() -> Class {
         ("2byronada", right),
         ("2mullerzoe", ""),
     ] {
-        let text = String::from_utf8(class.with_get(code)["kv/src/lib.rs"].clone()).unwrap();
-        let lines = text.lines().filter(|line| !line.contains(" SOLUTION"));
-        class.write(&format!("{file}.rs"), lines.flat_map(|line| [line, "\n"]).collect::<String>());
+        class.write(&format!("{file}.rs"), &class.with_get(code)[LIB]);
     }
     class
 }
@@ -209,10 +214,12 @@ fn each_assignment_and_milestone_of_the_real_course_has_a_plan() {
 fn the_commands_of_the_page_lead_to_the_upload() {
     let Some(_alone) = can_make_rooms() else { return };
     let (page, class) = (Page::read(), semester());
-    let said = follow(
-        &class,
-        &[page.hand_out, page.begin, STUDENTS, page.plan, page.grade, page.upload, page.appeal],
-    );
+    let begin = [page.hand_out, page.begin, STUDENTS].concat();
+    let grade = [EXPORT, LATE_DAYS, page.plan, page.grade].concat();
+    let forgetful = format!("{EXPORT}if {}then exit 1; fi\n", page.upload);
+    let upload = [EXPORT, LATE_DAYS, page.upload].concat();
+    let said = follow(&class, &[&begin, &grade, &forgetful, &upload, page.appeal]);
+    assert!(said.contains("error: the roster lacks the column `late days`"), "{said}");
     assert!(said.contains("identical to the earlier record"), "{said}");
     assert_upload(&class, 1, ["100.00", "45.00"]);
 }
@@ -224,9 +231,11 @@ fn the_commands_for_conversations_lead_to_the_upload() {
     for (number, zoe) in [(1, "52.50"), (2, "75.00")] {
         let begin = page.begin(&number.to_string(), &format!("Assignment {number}"));
         let first = if number == 1 { [page.hand_out, &begin] } else { [&begin, page.checkpoint] };
-        let grade = [STUDENTS, page.plan, page.grade_with_conversations].concat();
+        let grade =
+            [STUDENTS, EXPORT, LATE_DAYS, page.plan, page.grade_with_conversations].concat();
         let upload = CONVERSATIONS.map(|points| [points, page.add_conversations].concat()).concat();
-        let said = follow(&class, &[&first.concat(), &grade, &upload, page.appeal]);
+        let said =
+            follow(&class, &[&first.concat(), &grade, EXPORT, LATE_DAYS, &upload, page.appeal]);
         for part in [
             "min left",
             "0 of 3 records are new",
@@ -262,7 +271,7 @@ fn two_shards_lead_to_the_report_of_a_single_run() {
     let upload = [&CONVERSATIONS.concat(), page.add_conversations].concat();
     let single = [page.grade_with_conversations, &upload, "mv $A/report $A/single\n"].concat();
     let cluster = page.cluster.replace("partial", "partial --out-of 50 --conversations");
-    let begin = [page.hand_out, page.begin, STUDENTS, page.plan].concat();
+    let begin = [page.hand_out, page.begin, STUDENTS, EXPORT, LATE_DAYS, page.plan].concat();
     follow(&class, &[&begin, &single, path, SLURM, &cluster, &upload]);
 
     assert_upload(&class, 1, ["95.00", "52.50"]);
@@ -327,7 +336,7 @@ fn a_private_test_counts_and_stays_secret_until_the_full_feedback() {
 #[test]
 fn the_time_limit_leaves_the_rest_undecided_until_the_next_run() {
     let class = Class::new();
-    class.hand_in("bo", &class.reference);
+    class.hand_in("bo", &class.solution());
     class.grade(&["--no-sandbox", "--time-limit", "0"]).ends(1).says("needs a regrade");
     let score = class.score("bo");
     assert!(
