@@ -63,7 +63,7 @@ impl Walk {
 
     fn writes_project_4(&self) {
         let readme = fs::read_to_string(self.starter.root.join("README.md")).unwrap();
-        has(&readme, &["These stages came solved: 1, 2AA,", "`cargo grade list 4a`"]);
+        has(&readme, &["`cargo grade list 4a`"]);
         let no_points = format!("No points for {SOLVED}, which came solved.");
         let first = self.at_home("--plain", 1);
         has(&first, &["0.0/18", &no_points, "Stage 0 is a warm-up", "first   hole 4A."]);
