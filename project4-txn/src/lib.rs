@@ -17,6 +17,7 @@
 //! - [`client`] (4D): the other half of the protocol, which begins and commits transactions and
 //!   resolves the locks of dead ones.
 //! - `server` (feature `server`): gRPC, threads, clocks, and the binary `tinykv`.
+//! - `workarounds`: what a store does because of one official client's mistake. You can skip it.
 //!
 //! # Example: the client dies during a transfer
 //!
@@ -58,6 +59,7 @@ pub mod mvcc;
 pub mod server;
 pub mod timer;
 mod timestamp;
+mod workarounds;
 
 pub use api::TxnApi;
 pub use concurrency::Concurrency;

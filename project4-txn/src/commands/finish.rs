@@ -86,11 +86,11 @@ pub fn outlived<'r>(
     response.lock_info.as_ref().filter(|lock| is_outlived(lock, request.current_ts.into()))
 }
 
-/// Returns true if the lock belongs to an async-commit transaction whose time to live has expired
-/// at `now`.
+/// Returns true if this is the primary lock of an async-commit transaction, and its time to live
+/// has expired at `now`. A secondary's lock lists no other keys, so it would always look complete.
 pub fn is_outlived(lock: &LockInfo, now: TimeStamp) -> bool {
     let until = TimeStamp::new(lock.lock_version).physical().saturating_add(lock.lock_ttl);
-    lock.use_async_commit && until < now.physical()
+    lock.use_async_commit && lock.key == lock.primary_lock && until < now.physical()
 }
 
 /// Returns the primary of an async-commit transaction, if a rollback request covers one of its

@@ -174,6 +174,11 @@ fn put(
         lock.primary = primary.to_vec();
         lock.for_update_ts = for_update_ts;
         lock.min_commit_ts = lock.min_commit_ts.max(request.min_commit_ts.into());
+        // A fair lock has passed a newer commit, of which the prewrite's timestamps know nothing. If
+        // the store chose a commit timestamp below it, this transaction's write would be hidden.
+        if for_update_ts.get() > request.for_update_ts {
+            lock.min_commit_ts = lock.min_commit_ts.max(for_update_ts.next());
+        }
     }
     if own.as_ref() != Some(&lock) {
         txn.put_lock(key, &lock);

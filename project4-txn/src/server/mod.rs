@@ -14,7 +14,6 @@
 //!   against a scheduler that was restored from an older copy.
 //! - `regions`: calls about regions, such as a split.
 //! - `shortage`: the writes that a store refuses while it is short of disk space.
-//! - `overlooked`: repeats the errors that an official client would take for an answer.
 //! - `portions`: scans and batch gets with large answers.
 //! - `measured`: the duration of client calls.
 //! - `held`: gauges for what requests and leaderships hold in memory.
@@ -38,7 +37,6 @@ mod horizon;
 mod last_timestamp;
 mod leaderships;
 pub mod measured;
-mod overlooked;
 mod playground;
 mod portions;
 mod regions;

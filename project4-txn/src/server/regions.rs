@@ -51,6 +51,11 @@ impl Regions {
             let error = raftkv::region::not_leader(named.region_id, None);
             return refused(error);
         };
+        // A client that has missed a split may name keys of another region. It must hear about the
+        // epoch, because the Java client gives `key_not_in_region` to its user.
+        if let Err(error) = raftkv::region::check_epoch(&led.region, named.region_epoch.as_ref()) {
+            return refused(error);
+        }
         if let Some(error) = self.storage.refusal_at(Shortage::Floor) {
             return refused(error);
         }

@@ -1,8 +1,8 @@
 //! The store's gRPC service, with the transactional calls.
 //!
 //! [`respond`] puts errors into the response. Errors that the response has no field for become a
-//! gRPC status, as in project 1. Where an official client would overlook the error,
-//! [`repeat_error`] also puts it into another field.
+//! gRPC status, as in project 1. [`Client`] and [`repeat_error`] work around the mistakes of official
+//! clients.
 //!
 //! # A write always runs to its end
 //!
@@ -49,13 +49,13 @@ use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::measured::time_command;
-use super::overlooked::repeat_error;
 use super::portions;
 use super::regions::Regions;
 use super::shortage::Refusal;
 use super::stages::Part;
 use super::tracked::{SkipRollbacks, Tracker};
 use crate::api::{self, TxnApi, respond};
+use crate::workarounds::{Client, repeat_error};
 
 /// The service `tikvpb.Tikv` over a storage: the raw calls of project 1, and the transactional
 /// calls. Clones share all state.
@@ -257,7 +257,8 @@ impl<S: Storage> Tikv for TxnService<S> {
         self.answer(Part::Transactions, read).await.map(repeat_error)
     }
 
-    async fn kv_scan(&self, request: Request<ScanRequest>) -> Answer<ScanResponse> {
+    async fn kv_scan(&self, mut request: Request<ScanRequest>) -> Answer<ScanResponse> {
+        Client::of(&request).accept_any_store(request.get_mut().context.as_mut());
         let (txn, call) = (self.reading(), Call::of(&request));
         let scan = portions::scan(txn, request.into_inner(), call.clone());
         self.answer(Part::Recovery, call.scan(scan)).await
@@ -278,7 +279,8 @@ impl<S: Storage> Tikv for TxnService<S> {
         self.answer(Part::Transactions, call.scan(versions)).await
     }
 
-    async fn kv_prewrite(&self, request: Request<PrewriteRequest>) -> Answer<PrewriteResponse> {
+    async fn kv_prewrite(&self, mut request: Request<PrewriteRequest>) -> Answer<PrewriteResponse> {
+        Client::of(&request).lock_checked_keys(request.get_mut());
         let asked = request.get_ref();
         let txn = self.writing(asked.start_version, |on| Refusal::of_prewrite(on, asked));
         let prewrite = |r| async move { txn.prewrite_as_tikv(r).await };
@@ -309,8 +311,9 @@ impl<S: Storage> Tikv for TxnService<S> {
 
     async fn kv_pessimistic_rollback(
         &self,
-        request: Request<PessimisticRollbackRequest>,
+        mut request: Request<PessimisticRollbackRequest>,
     ) -> Answer<PessimisticRollbackResponse> {
+        Client::of(&request).accept_any_store(request.get_mut().context.as_mut());
         let txn = self.txn.clone();
         let release = |r| async move { txn.kv_pessimistic_rollback(r).await };
         self.write(Part::Transactions, request, release).await.map(repeat_error)
@@ -329,18 +332,8 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<CheckTxnStatusRequest>,
     ) -> Answer<CheckTxnStatusResponse> {
-        // The official Rust client, and the Python one that wraps it, cannot handle TiKV's answer.
-        let agent = request.metadata().get("user-agent").and_then(|agent| agent.to_str().ok());
-        let needs_grace = agent.is_some_and(|agent| agent.starts_with("tonic/"));
-        let (txn, call, request) = (self.txn.clone(), Call::of(&request), request.into_inner());
-        let status = async move {
-            if needs_grace {
-                txn.check_txn_status_with_grace(request).await
-            } else {
-                txn.check_txn_status_as_tikv(request).await
-            }
-        };
-        self.answer(Part::Recovery, call.to_the_end(status)).await
+        let (txn, client) = (self.txn.clone(), Client::of(&request));
+        self.write(Part::Recovery, request, |r| client.check_txn_status(txn, r)).await
     }
 
     async fn kv_check_secondary_locks(
@@ -354,8 +347,9 @@ impl<S: Storage> Tikv for TxnService<S> {
 
     async fn kv_resolve_lock(
         &self,
-        request: Request<ResolveLockRequest>,
+        mut request: Request<ResolveLockRequest>,
     ) -> Answer<ResolveLockResponse> {
+        Client::of(&request).accept_any_store(request.get_mut().context.as_mut());
         let txn = self.txn.clone();
         let resolve = |r| async move { txn.kv_resolve_lock(r).await };
         self.write(Part::Recovery, request, resolve).await.map(repeat_error)

@@ -1,10 +1,11 @@
 //! Sends requests as the official Go client does after a fault, and checks TiKV's answers. The
-//! Rust client and our own never send them.
+//! Rust client and our own never send them. Some tests repeat a request in the name of another client.
 
 mod cluster;
 mod locks;
 mod reads;
 mod status;
+mod workarounds;
 
 use interop::pd::endpoint;
 use interop::server::Server;
@@ -22,6 +23,9 @@ use tonic::transport::Channel;
 /// The numbers of kvproto's `Op::SharedLock` and `Op::SharedPessimisticLock`.
 const SHARED_LOCK: i32 = 7;
 const SHARED_PESSIMISTIC_LOCK: i32 = 8;
+
+/// The user agent of the official Rust client.
+const RUST: &str = "tonic/0.10.2";
 
 /// A server with one store, and a source of timestamps.
 struct Store {
@@ -64,6 +68,12 @@ impl Store {
         let calls = TikvClient::new(channel.connect().await.unwrap());
         let oracle = TransactionClient::new(vec![&server.pd_addr]).await.unwrap();
         Store { calls, oracle, server }
+    }
+
+    /// Opens another connection, whose user agent begins with `agent`.
+    async fn connect_as(&self, agent: &str) -> TikvClient<Channel> {
+        let channel = endpoint(&self.server.addr).user_agent(agent).unwrap();
+        TikvClient::new(channel.connect().await.unwrap())
     }
 
     async fn now(&self) -> u64 {

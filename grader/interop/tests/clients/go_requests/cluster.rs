@@ -7,7 +7,8 @@ use interop::wait::until;
 use multiraft::raftstore::keys::encode;
 use prost::bytes::Bytes;
 use proto::kvrpcpb::{
-    Context, Deadlock, Op, PessimisticLockRequest, RawGetRequest, UnsafeDestroyRangeRequest,
+    Context, Deadlock, Op, PessimisticLockRequest, RawGetRequest, SplitRegionRequest,
+    UnsafeDestroyRangeRequest,
 };
 use proto::meta_storagepb::GetRequest;
 use proto::meta_storagepb::meta_storage_client::MetaStorageClient;
@@ -34,6 +35,22 @@ async fn a_cluster_answers_the_go_clients_calls_about_several_regions() {
     holds_are_limited(&pd).await;
     any_store_destroys_the_whole_range(&cluster, &client).await;
     a_deadlock_over_two_stores_is_reported(&cluster, &client).await;
+}
+
+/// The Java client gives `key_not_in_region` to its user, but asks again after `epoch_not_match`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_split_from_a_client_that_has_missed_one_hears_of_the_new_epoch() {
+    let cluster = Cluster::of(1, "info").await;
+    let (mut store, outdated) = until("a split", async || {
+        let leader = cluster.leader("f").await?;
+        interop::pd::split(leader.clone(), &["f".into()]).await.then_some(leader)
+    })
+    .await;
+    let (context, split_keys) = (Some(outdated), vec!["e".into()]);
+    let ask = SplitRegionRequest { context, split_keys, ..Default::default() };
+    let error = store.split_region(ask).await.unwrap().into_inner().region_error.unwrap();
+    assert!(error.epoch_not_match.is_some(), "{error:?}");
+    until("the split with the new epoch", async || cluster.split("e").await.then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

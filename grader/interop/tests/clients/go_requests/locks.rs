@@ -44,6 +44,23 @@ async fn a_fair_lock_is_taken_in_spite_of_a_newer_commit_and_returns_its_value()
     assert_eq!(stored(&mut store, "busy").await.unwrap().for_update_ts, commit_ts);
 }
 
+/// With causal consistency, the client takes no new timestamp before its prewrite.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fair_lock_commits_above_the_version_that_it_has_read() {
+    let mut store = Store::start().await;
+    for (key, try_one_pc) in [("async", false), ("one phase", true)] {
+        let start = store.now().await;
+        let passed = store.write(key, "old").await;
+        ask(&mut store, fair(key, start)).await;
+        let mut request = prewrite(mutation(Op::Put, &key.into()), start);
+        request.push_pessimistic_actions(PessimisticAction::DoPessimisticCheck);
+        let request =
+            PrewriteRequest { for_update_ts: start, use_async_commit: true, try_one_pc, ..request };
+        let answer = store.prewrite(&request).await;
+        assert!(answer.min_commit_ts.max(answer.one_pc_commit_ts) > passed, "{key}: {answer:?}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fair_lock_that_fails_has_a_failed_result_beside_its_error() {
     let mut store = Store::start().await;

@@ -1,12 +1,11 @@
-//! Readers that meet a secondary of an old transaction whose primary has not arrived.
+//! Readers that meet a secondary of an old transaction whose primary has not arrived, or that take a
+//! secondary for the primary.
 
-use interop::pd::endpoint;
 use prost::bytes::Bytes;
-use proto::kvrpcpb::{Action, CheckTxnStatusRequest, Op, PrewriteRequest};
-use proto::tikvpb::tikv_client::TikvClient;
+use proto::kvrpcpb::{Action, CheckTxnStatusRequest, CleanupRequest, Op, PrewriteRequest};
 use tikv_client::TransactionOptions;
 
-use super::{Store, mutation, prewrite};
+use super::{RUST, Store, mutation, prewrite};
 
 /// A second, as a difference of timestamps.
 const SECOND: u64 = 1_000 << 18;
@@ -46,9 +45,9 @@ async fn a_missing_primary_is_rolled_back_only_on_request() {
 async fn for_the_rust_client_a_missing_primary_has_three_seconds_from_the_first_question() {
     let mut store = Store::start().await;
     let primary = begin_late(&mut store, 13_000).await;
-    let mut rust = TikvClient::new(endpoint(&store.server.addr).connect().await.unwrap());
+    let mut rust = store.connect_as(RUST).await;
     let first = store.now().await;
-    // The collector asks at time 0 about locks that have not expired. That does not count.
+    // Nothing expires at time 0, so such a question does not count.
     rust.kv_check_txn_status(question(&primary, 0)).await.unwrap();
     for (after, is_alive) in [(0, true), (3 * SECOND, true), (3 * SECOND + (1 << 18), false)] {
         let ask = question(&primary, first + after);
@@ -64,4 +63,28 @@ async fn one_read_of_the_rust_client_gets_past_the_secondary_of_a_dead_transacti
     let now = store.oracle.current_timestamp().await.unwrap();
     let mut snapshot = store.oracle.snapshot(now, TransactionOptions::new_optimistic());
     assert_eq!(snapshot.get("secondary".to_owned()).await.unwrap(), None);
+}
+
+/// An old pessimistic lock can name a key that has become a secondary. Its lock lists no other keys,
+/// so it looks like that of a complete transaction.
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_question_at_its_primary_finishes_an_async_commit() {
+    let mut store = Store::start().await;
+    let start = store.now().await - 10 * SECOND;
+    let mut request = prewrite(mutation(Op::Put, &"primary".into()), start);
+    request.mutations.push(mutation(Op::Put, &"secondary".into()));
+    request.secondaries = vec!["secondary".into(), "never locked".into()];
+    request.use_async_commit = true;
+    assert_eq!(store.prewrite(&request).await.errors, []);
+
+    let at_primary = question(&request, store.now().await);
+    let ask = CheckTxnStatusRequest { primary_key: "secondary".into(), ..at_primary.clone() };
+    store.calls.kv_check_txn_status(ask).await.unwrap();
+    let ask =
+        CleanupRequest { key: "secondary".into(), start_version: start, ..Default::default() };
+    store.calls.kv_cleanup(ask).await.unwrap();
+    assert_eq!(store.locked_keys().await, ["primary", "secondary"]);
+
+    let status = store.calls.kv_check_txn_status(at_primary).await.unwrap().into_inner();
+    assert_eq!((status.error, status.lock_ttl, status.commit_version), (None, 0, 0));
 }

@@ -15,6 +15,10 @@
 //! late prewrite still commits the other key.
 //!
 //! The error also stays in its usual field, where the other clients find it first.
+//!
+//! The releases are Go's commit c3b50791b9fb and Java's 3.3.5. The test
+//! `a_full_disk_does_not_make_the_go_client_tear_a_transaction` shows the first row with that client.
+//! `grader/interop/tests/clients/refusals.rs` checks the refusals against the fields that clients read.
 
 use proto::errorpb;
 use proto::kvrpcpb::{
@@ -25,13 +29,13 @@ use standalone::server::final_refusal;
 use tonic::Response;
 
 /// A response with an error field that an official client does not read.
-pub(super) trait Overlooked {
+pub(crate) trait Overlooked {
     /// Copies the error in that field, if there is one, to a field that the client reads.
     fn repeat_error(&mut self);
 }
 
 /// Returns the response with its error in both fields.
-pub(super) fn repeat_error<R: Overlooked>(mut response: Response<R>) -> Response<R> {
+pub(crate) fn repeat_error<R: Overlooked>(mut response: Response<R>) -> Response<R> {
     response.get_mut().repeat_error();
     response
 }

@@ -1,0 +1,101 @@
+//! The answers to KvCheckTxnStatus for the Rust client 0.4.0.
+//!
+//! **A missing primary.** The client reports TiKV's `txn_not_found` to its user, and never asks again
+//! with `rollback_if_not_exist`. So the store gives the primary three seconds, and then rolls it
+//! back. Test: `one_read_of_the_rust_client_gets_past_the_secondary_of_a_dead_transaction`.
+//!
+//! **An unfinished async commit.** If the client's `gc` hears "alive", it checks the secondaries
+//! itself, overlooks one without a lock, and commits a transaction that has failed. So it hears only
+//! an outcome, or an error after which it asks again. Test:
+//! `each_short_program_of_the_rust_client_gives_what_a_map_gives`.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use proto::errorpb::{self, StaleCommand};
+use proto::kvrpcpb::{CheckTxnStatusRequest, CheckTxnStatusResponse};
+use standalone::Storage;
+
+use crate::commands::{self, GRACE_MS};
+use crate::{Error, Result, TimeStamp, TxnApi};
+
+/// The time for which an answer waits for a missing primary, in milliseconds. The Rust client gives
+/// up after ten answers and 1.5 s of its own pauses. With these waits, it outlasts the grace.
+const HOLD_MS: u64 = 400;
+
+/// The maximum number of transactions with a missing primary that a store remembers. It forgets the
+/// one that was first asked about, whose grace then starts again.
+const REMEMBERED: usize = 4096;
+
+/// The time of the first question about each missing primary, in milliseconds, by the transaction's
+/// `start_ts`. Clones share the map.
+#[derive(Clone, Default)]
+pub(crate) struct FirstAsked {
+    // A mutex, because handlers run on several threads. It is held for map operations only.
+    times: Arc<Mutex<BTreeMap<u64, u64>>>,
+}
+
+impl FirstAsked {
+    /// Notes a question at the time `now`, and returns the time of the first one.
+    fn note(&self, start_ts: u64, now: u64) -> u64 {
+        let mut times = self.times.lock().unwrap_or_else(PoisonError::into_inner);
+        if times.len() >= REMEMBERED && !times.contains_key(&start_ts) {
+            let oldest = times.iter().min_by_key(|(_, time)| **time).map(|(txn, _)| *txn);
+            times.remove(&oldest.unwrap_or_default());
+        }
+        *times.entry(start_ts).and_modify(|first| *first = now.min(*first)).or_insert(now)
+    }
+}
+
+impl<S: Storage> TxnApi<S> {
+    /// Works like [`TxnApi::kv_check_txn_status`], but a missing primary has three seconds from the
+    /// first question about it, however old the transaction is.
+    ///
+    /// # Errors
+    /// The errors of [`TxnApi::kv_check_txn_status`]. `StaleCommand`, if `current_ts` is the largest
+    /// timestamp and an async commit could not be finished; the client then retries.
+    pub async fn check_txn_status_with_grace(
+        &self,
+        request: CheckTxnStatusRequest,
+    ) -> Result<CheckTxnStatusResponse> {
+        let now = TimeStamp::new(request.current_ts);
+        // The client's `gc` asks at the largest timestamp, at which everything has expired.
+        if now == TimeStamp::MAX {
+            return unless_unfinished(self.kv_check_txn_status(request).await?);
+        }
+        // Nothing expires at time 0, so no grace starts then.
+        if request.rollback_if_not_exist || now.is_zero() {
+            return self.kv_check_txn_status(request).await;
+        }
+        match self.check_txn_status_as_tikv(request.clone()).await {
+            Err(Error::Key(error)) if error.txn_not_found.is_some() => {}
+            found => return found,
+        }
+        let (first_asked, timer) = self.grace_state();
+        let end = first_asked.note(request.lock_ts, now.physical()) + GRACE_MS;
+        if now.physical() > end {
+            return self.kv_check_txn_status(request).await;
+        }
+        // The primary of a young transaction is about to arrive, so its reader should not wait long.
+        if !commands::is_young(&request) {
+            timer.sleep(HOLD_MS).await;
+        }
+        let mut alive = commands::not_there_yet(&request);
+        alive.lock_ttl =
+            end.saturating_sub(TimeStamp::new(request.lock_ts).physical()).max(GRACE_MS);
+        alive.lock_info.iter_mut().for_each(|lock| lock.lock_ttl = alive.lock_ttl);
+        Ok(alive)
+    }
+}
+
+/// Passes on a status for the client's `gc`, unless it is that of an unfinished async commit. Then
+/// another request is finishing the transaction, or one of its regions has not answered in time.
+fn unless_unfinished(status: CheckTxnStatusResponse) -> Result<CheckTxnStatusResponse> {
+    let Some(lock) = status.lock_info.as_ref().filter(|lock| lock.use_async_commit) else {
+        return Ok(status);
+    };
+    let message = format!("transaction {} is not finished yet: retry", lock.lock_version);
+    let error =
+        errorpb::Error { message, stale_command: Some(StaleCommand {}), ..Default::default() };
+    Err(standalone::Error::Region(Box::new(error)).into())
+}
