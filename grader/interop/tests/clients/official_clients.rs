@@ -9,13 +9,18 @@
 //! Further tests here need the Go client: its program injects faults of clients and meets
 //! refusals, and its kvproto is newer than the Rust client's.
 //!
+//! `changes` lets each client follow a split or a new leader, and `programs` compares the short
+//! programs of the Rust client with a map.
+//!
 //! `.ci/run clients` runs the tests. `OFFICIAL_CLIENTS_SECONDS=20` makes them shorter:
 //!
 //! ```text
 //! cargo test -p interop --test main -- official_clients --ignored --nocapture
 //! ```
 
+mod programs;
 mod refusals;
+mod still;
 
 use std::fs;
 use std::path::Path;
