@@ -1,3 +1,6 @@
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Iterator;
@@ -9,6 +12,7 @@ import java.util.TreeMap;
 import java.util.concurrent.ExecutorCompletionService;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.stream.Collectors;
 import org.tikv.common.BytePairWrapper;
 import org.tikv.common.ByteWrapper;
 import org.tikv.common.PDClient;
@@ -26,10 +30,11 @@ import org.tikv.txn.TwoPhaseCommitter;
  * Works on a cluster with the official Java client, and checks every value that the cluster
  * acknowledged.
  *
- * <p>Usage: Clients [--seconds N] PD_ADDRESS
+ * <p>Usage: Clients [--seconds N | --calls] PD_ADDRESS
  *
  * <p>One thread writes raw keys and one writes transactions. Each thread is the only writer of its
- * keys, so it always knows what a read must return.
+ * keys, so it always knows what a read must return. With --calls, the program makes the calls that
+ * its input names instead.
  */
 public final class Clients {
   /** The time between two rounds of a thread, in milliseconds. */
@@ -44,12 +49,15 @@ public final class Clients {
    */
   private static final long SAFE_POINT_AGE = 10_000;
 
-  public static void main(String[] args) {
+  public static void main(String[] args) throws IOException {
     int seconds = 110;
     if (args.length == 3 && args[0].equals("--seconds")) {
       seconds = Integer.parseInt(args[1]);
+    } else if (args.length == 2 && args[0].equals("--calls")) {
+      new Calls(args[1]).answer();
+      System.exit(0);
     } else if (args.length != 1) {
-      System.err.println("Usage: Clients [--seconds N] PD_ADDRESS");
+      System.err.println("Usage: Clients [--seconds N | --calls] PD_ADDRESS");
       System.exit(2);
     }
     String pd = args[args.length - 1];
@@ -293,6 +301,58 @@ public final class Clients {
             "updateServiceGCSafePoint(" + wanted + "): the minimum is " + minimum);
       }
       safePoints++;
+    }
+  }
+
+  /** Makes one call for each line of the input. The test's `changes/caller.rs` has the format. */
+  private static final class Calls {
+    private final RawKVClient raw;
+    private final Transactions transactions;
+
+    Calls(String pd) {
+      raw = new Raw(pd, 0).client;
+      transactions = new Transactions(pd, 0);
+    }
+
+    void answer() throws IOException {
+      BufferedReader input =
+          new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+      for (String line = input.readLine(); line != null; line = input.readLine()) {
+        try {
+          System.out.println("ok " + call(line.split(" ")));
+        } catch (Exception error) {
+          error.printStackTrace();
+          System.out.println("error " + error.toString().replace('\n', ' '));
+        }
+      }
+    }
+
+    private String call(String[] words) throws Exception {
+      ByteString first = bytes(words[1]);
+      switch (words[0]) {
+        case "get":
+          return transactions.client.get(first, transactions.now()).toStringUtf8();
+        case "scan":
+          return values(transactions.client.scan(first, bytes(words[2]), transactions.now()));
+        case "put":
+          transactions.commit(new TreeMap<>(Map.of(words[1], words[3], words[2], words[3])));
+          return "";
+        case "raw-get":
+          return raw.get(first).map(ByteString::toStringUtf8).orElse("");
+        case "raw-scan":
+          return values(raw.scan(first, bytes(words[2]), 10));
+        case "raw-put":
+          raw.batchPut(Map.of(first, bytes(words[3]), bytes(words[2]), bytes(words[3])));
+          return "";
+        default:
+          throw new IllegalArgumentException("unknown call " + words[0]);
+      }
+    }
+
+    private static String values(List<KvPair> pairs) {
+      return pairs.stream()
+          .map(pair -> pair.getValue().toStringUtf8())
+          .collect(Collectors.joining(" "));
     }
   }
 }

@@ -1,14 +1,17 @@
 """Works on a cluster with two Python clients, and checks every value that the cluster acknowledged.
 
-Usage: clients.py [--seconds N] PD_ADDRESS
+Usage: clients.py [--seconds N | --calls PACKAGE] PD_ADDRESS
 
 The official package `tikv-client` writes raw keys and transactions. The package `tikv-python`
 writes raw keys. Each task is the only writer of its keys, so it always knows what a read must
 return. Neither package can move the GC safe point.
+
+With --calls, one package makes the calls that the input names instead.
 """
 
 import argparse
 import asyncio
+import functools
 import os
 import sys
 import time
@@ -213,11 +216,66 @@ class OfficialTransactions(Official):
         self.scans += 1
 
 
+async def official_call(raw, transactions, name, first, second=None, value=None):
+    """Makes one call with `tikv-client`, and returns the values that it has read."""
+    if name == b"raw-get":
+        return [await raw.get(first)]
+    if name == b"raw-scan":
+        return [found for _, found in await raw.scan(first, second, 10)]
+    if name == b"raw-put":
+        await raw.batch_put({first: value, second: value})
+        return []
+    if name == b"put":
+        txn = await transactions.begin(False)
+        await txn.put(first, value)
+        await txn.put(second, value)
+        await txn.commit()
+        return []
+    snapshot = transactions.snapshot(await transactions.current_timestamp(), False)
+    if name == b"get":
+        return [await snapshot.get(first)]
+    return [found for _, found in await snapshot.scan(first, second, 10)]
+
+
+async def pure_call(client, name, first, second=None, value=None):
+    """Makes one call with `tikv-python`, and returns the values that it has read."""
+    if name == b"raw-get":
+        return [await client.get(first)]
+    if name == b"raw-scan":
+        return [found async for _, found in client.scan(first, second)]
+    await client.put_many({first: value, second: value})
+    return []
+
+
+async def answer(call):
+    """Makes one call for each line of the input. The test's `changes/caller.rs` has the format."""
+    while line := await asyncio.to_thread(sys.stdin.buffer.readline):
+        try:
+            values = await call(*line.split())
+            print("ok", *(value.decode() for value in values if value), flush=True)
+        except Exception as error:  # The official client has no classes for its errors.
+            print("error", repr(error), flush=True)
+
+
+async def answer_calls(package, pd):
+    if package == "tikv-python":
+        async with tikv.AsyncRawClient([pd], timeout=PATIENCE) as client:
+            await answer(functools.partial(pure_call, client))
+    else:
+        raw = await official.RawClient.connect([pd])
+        transactions = await official.TransactionClient.connect([pd])
+        await answer(functools.partial(official_call, raw, transactions))
+
+
 async def main():
     parser = argparse.ArgumentParser(description="Tests a cluster with two Python clients.")
     parser.add_argument("--seconds", type=int, default=110)
+    parser.add_argument("--calls", choices=["tikv-client", "tikv-python"])
     parser.add_argument("pd", metavar="PD_ADDRESS")
     args = parser.parse_args()
+    if args.calls:
+        await answer_calls(args.calls, args.pd)
+        os._exit(0)
     began = time.monotonic()
     until = began + args.seconds
     raw = OfficialRaw([args.pd], "py/raw/", until)

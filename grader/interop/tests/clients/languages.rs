@@ -76,6 +76,16 @@ pub fn go_program() -> Option<Command> {
     prepare_one("Go", go)
 }
 
+/// Returns the command of the Java program, or `None` if the language is skipped.
+pub fn java_program() -> Option<Command> {
+    prepare_one("Java", java)
+}
+
+/// Returns the command of the Python program, or `None` if the language is skipped.
+pub fn python_program() -> Option<Command> {
+    prepare_one("Python", python)
+}
+
 /// Runs Go's tool on the built program, and returns its output. Returns `None` if the language is
 /// skipped.
 pub fn go_says(args: &[&str]) -> Option<String> {

@@ -18,6 +18,7 @@
 //! cargo test -p interop --test main -- official_clients --ignored --nocapture
 //! ```
 
+mod changes;
 mod programs;
 mod refusals;
 mod still;

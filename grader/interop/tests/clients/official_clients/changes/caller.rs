@@ -1,0 +1,122 @@
+//! An official client that makes one call at a time, and keeps its caches in between.
+//!
+//! The programs in `grader/interop/clients` read a call from each line of their input:
+//!
+//! | line | the client |
+//! |---|---|
+//! | `get KEY` | reads a key |
+//! | `scan FROM TO` | reads a range |
+//! | `put KEY KEY VALUE` | writes two keys |
+//!
+//! Each call is a transaction, or a raw call if its name begins with `raw-`. The answer is one line:
+//! `ok` and the values that were read, or `error` and the reason.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::process::{Child, Command, Stdio};
+use std::thread;
+
+use tempfile::NamedTempFile;
+use tikv_client::{CheckLevel, KvPair, RawClient, TransactionClient, TransactionOptions, Value};
+use tokio::sync::mpsc::{self, Receiver};
+use tokio::time::timeout;
+
+use crate::clients::languages::end;
+use crate::clients::official_clients::TIMEOUT;
+
+pub(super) enum Caller {
+    Rust(RawClient, TransactionClient),
+    Program(Program),
+}
+
+impl Caller {
+    /// Makes a call, and returns the values that it has read, with spaces between them.
+    pub(super) async fn call(&mut self, line: &str) -> Result<String, String> {
+        match self {
+            Caller::Program(program) => program.call(line).await,
+            Caller::Rust(raw, transactions) => {
+                let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
+                let values = match words[0].strip_prefix("raw-") {
+                    Some(name) => raw_call(raw, name, &words[1..]).await,
+                    None => txn_call(transactions, &words[0], &words[1..]).await,
+                };
+                let values = values.map_err(|error| error.to_string())?;
+                Ok(String::from_utf8_lossy(&values.join(&b' ')).into())
+            }
+        }
+    }
+}
+
+type Values = Result<Vec<Value>, Box<tikv_client::Error>>;
+
+async fn raw_call(client: &RawClient, name: &str, args: &[String]) -> Values {
+    match name {
+        "get" => Ok(Vec::from_iter(client.get(args[0].clone()).await?)),
+        "scan" => {
+            let pairs = client.scan(args[0].clone()..args[1].clone(), 10).await?;
+            Ok(pairs.into_iter().map(KvPair::into_value).collect())
+        }
+        _ => {
+            let pairs = args[..2].iter().map(|key| (key.clone(), args[2].clone()));
+            client.batch_put(pairs).await?;
+            Ok(Vec::new())
+        }
+    }
+}
+
+async fn txn_call(client: &TransactionClient, name: &str, args: &[String]) -> Values {
+    let options = TransactionOptions::new_optimistic().drop_check(CheckLevel::None);
+    let mut txn = client.begin_with_options(options).await?;
+    match name {
+        "get" => Ok(Vec::from_iter(txn.get(args[0].clone()).await?)),
+        "scan" => {
+            let pairs = txn.scan(args[0].clone()..args[1].clone(), 10).await?;
+            Ok(pairs.map(KvPair::into_value).collect())
+        }
+        _ => {
+            for key in &args[..2] {
+                txn.put(key.clone(), args[2].clone()).await?;
+            }
+            txn.commit().await?;
+            Ok(Vec::new())
+        }
+    }
+}
+
+/// The running program of another language.
+pub(super) struct Program {
+    child: Child,
+    answers: Receiver<String>,
+    log: NamedTempFile,
+}
+
+impl Program {
+    pub(super) fn start(command: &mut Command) -> Program {
+        let log = NamedTempFile::new().unwrap();
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log.reopen().unwrap());
+        let mut child = command.spawn().expect("the program was just built");
+        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
+        let (sender, answers) = mpsc::channel(1);
+        thread::spawn(move || lines.try_for_each(|line| sender.blocking_send(line)));
+        Program { child, answers, log }
+    }
+
+    async fn call(&mut self, line: &str) -> Result<String, String> {
+        writeln!(self.child.stdin.as_ref().unwrap(), "{line}").expect("the program runs");
+        // Clients repeat a call for about a minute, and their own error explains more.
+        let Ok(Some(answer)) = timeout(2 * TIMEOUT, self.answers.recv()).await else {
+            panic!("no answer to `{line}`:\n{}", end(&std::fs::read(self.log.path()).unwrap()));
+        };
+        match answer.strip_prefix("ok") {
+            Some(values) => Ok(values.trim().to_owned()),
+            None => Err(answer),
+        }
+    }
+}
+
+impl Drop for Program {
+    fn drop(&mut self) {
+        // The program may have ended by itself.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
