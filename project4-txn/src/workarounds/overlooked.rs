@@ -17,8 +17,8 @@
 //! The error also stays in its usual field, where the other clients find it first.
 //!
 //! The releases are Go's commit c3b50791b9fb and Java's 3.3.5. The test
-//! `a_full_disk_does_not_make_the_go_client_tear_a_transaction` shows the first row with that client.
-//! `grader/interop/tests/clients/refusals.rs` checks the refusals against the fields that clients read.
+//! `a_full_disk_does_not_make_the_go_client_tear_a_transaction` shows the first row. The tests in
+//! `grader/interop/tests/clients/refusals.rs` check that each refusal is in a field that is read.
 
 use proto::errorpb;
 use proto::kvrpcpb::{

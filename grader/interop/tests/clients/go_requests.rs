@@ -1,5 +1,5 @@
 //! Sends requests as the official Go client does after a fault, and checks TiKV's answers. The
-//! Rust client and our own never send them. Some tests repeat a request in the name of another client.
+//! Rust client and our own never send them. Some tests repeat a request as another client.
 
 mod cluster;
 mod locks;
