@@ -10,7 +10,7 @@
 //! | [`TxnApi::check_txn_status_with_grace`] | "alive" for three seconds after the first such question, then "rolled back" |
 //! | [`TxnApi::kv_check_txn_status`] | "alive" for three seconds after the transaction's start, then "rolled back" |
 //!
-//! Servers use the first one. The second is only for the official Rust client, and its code is in
+//! Servers use the first one. The second is for the official Rust client and its forks, and is in
 //! `workarounds/status.rs`. The third is the rule of stage 4C alone. It is safe, but may roll back a
 //! transaction that was merely open for long.
 

@@ -2,7 +2,8 @@
 //!
 //! Nothing here is a lesson, and no hole depends on it. Each case changes a request before the
 //! ordinary handler sees it, or that handler's answer. A store recognizes a client by its user
-//! agent. Any other client gets TiKV's answer, and so does our own.
+//! agent. Any other client gets TiKV's answer. The first two cases apply to all programs that use
+//! tonic, because forks of the Rust client have other versions of it.
 //!
 //! | client | its mistake | the store | file |
 //! |---|---|---|---|

@@ -13,9 +13,13 @@ use crate::{Result, TxnApi};
 pub(crate) enum Client {
     /// The crate `tikv-client` 0.4.0, or the Python package 0.0.4, which wraps an older commit.
     Rust,
+    /// A program with another version of tonic: a fork of the Rust client, or our own client. It may
+    /// not know `txn_not_found`, like the collector of `tinykv` 0.1.18. It gets no additional lock,
+    /// because it may never commit one.
+    Tonic,
     /// `tikv-client-java` 3.3.5.
     Java,
-    /// Any other client. This includes our own, which has a newer tonic than the Rust client.
+    /// Any other client.
     Other,
 }
 
@@ -23,6 +27,7 @@ impl Client {
     pub(crate) fn of<T>(request: &Request<T>) -> Client {
         match request.metadata().get("user-agent").and_then(|agent| agent.to_str().ok()) {
             Some(agent) if agent.starts_with("tonic/0.10.") => Client::Rust,
+            Some(agent) if agent.starts_with("tonic/") => Client::Tonic,
             Some(agent) if agent.starts_with("grpc-java") => Client::Java,
             _ => Client::Other,
         }
@@ -72,7 +77,7 @@ impl Client {
         request: CheckTxnStatusRequest,
     ) -> Result<CheckTxnStatusResponse> {
         match self {
-            Client::Rust => txn.check_txn_status_with_grace(request).await,
+            Client::Rust | Client::Tonic => txn.check_txn_status_with_grace(request).await,
             Client::Java | Client::Other => txn.check_txn_status_as_tikv(request).await,
         }
     }

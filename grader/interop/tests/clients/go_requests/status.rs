@@ -5,7 +5,7 @@ use prost::bytes::Bytes;
 use proto::kvrpcpb::{Action, CheckTxnStatusRequest, CleanupRequest, Op, PrewriteRequest};
 use tikv_client::TransactionOptions;
 
-use super::{RUST, Store, mutation, prewrite};
+use super::{Store, mutation, prewrite};
 
 /// A second, as a difference of timestamps.
 const SECOND: u64 = 1_000 << 18;
@@ -45,9 +45,10 @@ async fn a_missing_primary_is_rolled_back_only_on_request() {
 async fn for_the_rust_client_a_missing_primary_has_three_seconds_from_the_first_question() {
     let mut store = Store::start().await;
     let primary = begin_late(&mut store, 13_000).await;
-    let mut rust = store.connect_as(RUST).await;
+    // A fork has another version of tonic. The next test has the client itself.
+    let mut rust = store.connect_as("tonic/0.14.2").await;
     let first = store.now().await;
-    // Nothing expires at time 0, so such a question does not count.
+    // The collector asks at time 0 about locks that have not expired. That does not count.
     rust.kv_check_txn_status(question(&primary, 0)).await.unwrap();
     for (after, is_alive) in [(0, true), (3 * SECOND, true), (3 * SECOND + (1 << 18), false)] {
         let ask = question(&primary, first + after);

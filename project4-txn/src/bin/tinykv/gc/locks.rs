@@ -99,7 +99,6 @@ pub async fn resolve(
     let status = client.ask(&keys::encode(primary), ask).await?;
     let is_alive = match &status.error {
         None => status.lock_info.is_some(),
-        Some(error) if error.txn_not_found.is_some() => true,
         Some(error) if is_pessimistic && error.primary_mismatch.is_some() => !is_expired,
         Some(error) => return Err(refused(primary, error)),
     };
