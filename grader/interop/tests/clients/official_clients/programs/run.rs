@@ -149,7 +149,7 @@ impl Run {
             }
             Op::Lock => txn.lock_keys([key]).await?,
             Op::Get | Op::GetForUpdate | Op::BatchGet | Op::Scan => {
-                self.read(txn, step, op).await?
+                self.read(txn, step, op).await?;
             }
         }
         self.holds_key |= !matches!(op, Op::Get | Op::BatchGet | Op::Scan);
