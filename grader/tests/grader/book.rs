@@ -49,7 +49,14 @@ fn of_a_suite(name: &str) -> bool {
 }
 
 /// Names that do not come from the course.
-const FOREIGN: [&str; 3] = ["CARGO_BUILD_JOBS", "HTTPS_PROXY", "HashMap"];
+const FOREIGN: [&str; 6] = [
+    "CARGO_BUILD_JOBS",
+    "HTTPS_PROXY",
+    "HashMap",
+    "batch_get_for_update",
+    "cleanup_locks",
+    "get_for_update",
+];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the repository is there").into()
