@@ -416,7 +416,7 @@ fn give_up_in_order(outcomes: &mut [Outcome]) {
     outcomes[last + 1..].fill(Outcome::not_run());
 }
 
-/// Creates a score of nobody, in which no test has run.
+/// Creates a score without a student, in which no test has run.
 pub(crate) fn blank(stages: &[&Stage], conditions: &Conditions) -> Score {
     let mut score = Score {
         format: FORMAT,

@@ -1,4 +1,4 @@
-//! What a store does for one official client, because that client makes a mistake.
+//! Workarounds for the mistakes of official clients.
 //!
 //! Nothing here is a lesson, and no hole depends on it. Each case changes a request before the
 //! ordinary handler sees it, or that handler's answer. A store recognizes a client by its user

@@ -37,7 +37,7 @@ impl Client {
     ///
     /// After `insert` and `delete`, a key is only checked, and gets no lock. But this client also
     /// makes it the primary or a secondary, and commits it. Without a lock, that commit fails for all
-    /// keys of its request, and whoever finishes an async commit rolls back an acknowledged one.
+    /// keys of its request, and a store that finishes an async commit rolls back an acknowledged one.
     ///
     /// Test: `each_short_program_of_the_rust_client_gives_what_a_map_gives`.
     pub(crate) fn lock_checked_keys(self, request: &mut PrewriteRequest) {

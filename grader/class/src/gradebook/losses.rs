@@ -2,7 +2,7 @@
 //!
 //! A table that a command names replaces the saved one. But a new export has no column that was typed
 //! into the old one, and a second table for `--override` or `--add` has no row of the first. Scores
-//! would then change although nobody has decided so. Each message says how to drop the input on
+//! would then change without any decision. Each message says how to drop the input on
 //! purpose.
 
 use std::collections::BTreeSet;

@@ -117,7 +117,7 @@ impl Patrol {
     }
 
     /// Returns true if the contract allows a removal that the scheduler refuses: that of a working
-    /// voter on a leaving store, without which the working voters are no majority.
+    /// voter on a leaving store, without which the working voters lose their majority.
     fn may_be_refused(&self) -> bool {
         let is_lost = |store| self.0.host(store).is_lost();
         let works = |&store: &u64| !self.region().is_sick(store) && !is_lost(store);

@@ -60,7 +60,7 @@ pub(super) enum End {
     Drop,
 }
 
-/// Who meets the locks that the program leaves.
+/// The first client that meets the locks that the program leaves.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum First {
     Reader,

@@ -42,11 +42,11 @@ pub(super) struct Run {
     pub(super) stored: Map,
     /// The values that the transaction must see.
     seen: Map,
-    /// Whether the transaction has written or locked K.
+    /// True if the transaction has written or locked K.
     holds_key: bool,
-    /// Whether an insert of an existing key was accepted, so that the commit must fail.
+    /// True if an insert of an existing key was accepted, so that the commit must fail.
     is_doomed: bool,
-    /// Whether the client has ended the transaction, and must remove its locks by itself.
+    /// True if the client has ended the transaction, and must remove its locks by itself.
     pub(super) is_tidy: bool,
     pub(super) faults: BTreeSet<Fault>,
     pub(super) wrong: Option<Wrong>,
