@@ -3,13 +3,17 @@
 //! An example finds the mistakes that its author has thought of. Those that remain need two
 //! conditions at once, such as a single voter that has also restarted. People miss such pairs, but a
 //! loop does not. So a stage's module `cases` goes through all small cases, the simplest first, and
-//! gives each call to the same [`Checks`].
+//! gives each call to the same [`Checks`]. Where there are too many cases, it takes all pairs or
+//! triples of their conditions. Each case starts with [`begin_small_case`], so that a student can
+//! debug it alone.
 //!
 //! Each suite has its own type for a call: the state before it, its input, its effects and the state
 //! after it. A [`Check`] is not a second solution. Where the contract leaves a choice, it accepts
 //! every choice.
 
-use crate::failure::{BREAKS_ITS_CONTRACT, Failure, Outcome};
+use crate::failure::{BREAKS_ITS_CONTRACT, Failure, NO_CASE_HAS_REACHED, Outcome};
+
+pub use crate::harness::output::begin_small_case;
 
 /// One sentence of a hole's contract.
 pub struct Check<Call> {
@@ -84,7 +88,7 @@ impl<'c, Call> Checks<'c, Call> {
     pub fn finish(self, cases: usize) -> Outcome {
         match self.checks.iter().zip(self.has_applied).find(|(_, has_applied)| !has_applied) {
             Some((check, _)) => Err(Failure::broke(
-                format!("no case has reached this sentence of `{}`", check.hole),
+                format!("{NO_CASE_HAS_REACHED} of `{}`", check.hole),
                 check.quote(),
                 format!("in {cases} cases, your code never got into that situation"),
             )),
