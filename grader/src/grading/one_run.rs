@@ -3,6 +3,8 @@
 //! An explanation describes the shortest schedule that fails, which runs last. Without such a
 //! schedule, it describes the first run. Only the verdict says which, so a replay holds the output
 //! back until then. A run that seems endless is shown as it goes.
+//!
+//! A test of small cases ends in the case that has failed, so only its last case is shown.
 
 use std::io::{self, BufRead, BufReader, IsTerminal, Read, Write};
 use std::process::{Child, Command};
@@ -10,10 +12,10 @@ use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::time::{Duration, Instant};
 use std::{mem, thread};
 
-use sim_base::harness::output::{MARK_RUNS, NEXT_RUN};
+use sim_base::harness::output::{MARK_RUNS, NEXT_CASE, NEXT_RUN};
 
 use crate::grading::process::Finished;
-use crate::grading::verdict::LINE;
+use crate::grading::verdict::{LINE, Outcome};
 
 /// The time and the bytes after which a run is no longer held back.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -22,10 +24,20 @@ const HELD: usize = 32 << 20;
 /// The number of lines that may wait to be handled. After that, the test waits.
 const QUEUED: usize = 256;
 
-/// Drops the output of all runs but the last.
+/// Drops the output of all runs and small cases but the last.
 pub(crate) fn last(finished: Finished) -> Finished {
-    let last = |text: &str| text.rsplit(NEXT_RUN).next().unwrap_or_default().to_owned();
+    let last = |text: &str| {
+        let run = text.rsplit(NEXT_RUN).next().unwrap_or_default();
+        last_case(run).map_or(run, |(_, output)| output).to_owned()
+    };
     Finished { stdout: last(&finished.stdout), stderr: last(&finished.stderr), ..finished }
+}
+
+/// Returns the number of small cases before the last one, and the output of the last one.
+pub(crate) fn last_case(text: &str) -> Option<(u64, &str)> {
+    let (_, marked) = text.rsplit_once(NEXT_CASE)?;
+    let (earlier, output) = marked.split_once('\n')?;
+    Some((earlier.parse().ok()?, output))
 }
 
 /// The output of a replay that has ended.
@@ -70,11 +82,16 @@ impl Held {
         }
     }
 
-    /// Prints the last run, or else the first one.
-    pub fn print(self, last: bool) {
+    /// Prints the run and the small cases that this outcome describes.
+    pub fn print(self, outcome: &Outcome) {
+        // A process without a verdict has died in its last run.
+        let last = outcome.world.schedule.is_some() || outcome.seed.is_none();
         for mut stream in self.streams {
             if !last && let Some(first) = stream.first.take() {
                 (stream.current, stream.is_showing) = (first, false);
+            }
+            if !outcome.is_about_the_last_case() {
+                stream.current.splice(..0, mem::take(&mut stream.earlier_cases));
             }
             stream.show();
         }
@@ -86,6 +103,9 @@ struct Stream {
     to: Box<dyn Write>,
     /// `None` during the first run.
     first: Option<Vec<u8>>,
+    /// The finished small cases of the first run, up to about [`HELD`] bytes.
+    earlier_cases: Vec<u8>,
+    /// The output since the last mark.
     current: Vec<u8>,
     started: Instant,
     /// True once a part of the current run was shown.
@@ -96,16 +116,39 @@ struct Stream {
 
 impl Stream {
     fn new(to: Box<dyn Write>) -> Self {
-        let (current, started) = (Vec::new(), Instant::now());
-        Stream { to, first: None, current, started, is_showing: false, has_shown: false }
+        Stream {
+            to,
+            first: None,
+            earlier_cases: Vec::new(),
+            current: Vec::new(),
+            started: Instant::now(),
+            is_showing: false,
+            has_shown: false,
+        }
     }
 
     fn add(&mut self, line: &[u8]) {
-        let end = line.strip_suffix(NEXT_RUN.as_bytes());
-        self.current.extend(end.unwrap_or(line));
-        if end.is_some() {
+        let mark = NEXT_CASE.as_bytes();
+        if let Some(end) = line.strip_suffix(NEXT_RUN.as_bytes()) {
+            self.current.extend(end);
             self.first.get_or_insert(mem::take(&mut self.current));
-            (self.started, self.is_showing) = (Instant::now(), false);
+        } else if let Some(at) = line.windows(mark.len()).position(|bytes| bytes == mark) {
+            self.current.extend(&line[..at]);
+            self.end_case();
+        } else {
+            return self.current.extend(line);
+        }
+        (self.started, self.is_showing) = (Instant::now(), false);
+    }
+
+    fn end_case(&mut self) {
+        let case = mem::take(&mut self.current);
+        if self.first.is_some() || self.earlier_cases.len() > HELD {
+            return;
+        }
+        self.earlier_cases.extend(case);
+        if self.earlier_cases.len() > HELD {
+            self.earlier_cases.extend(b"\n--- too much output; only the last case follows ---\n");
         }
     }
 

@@ -69,8 +69,7 @@ pub fn replay(
     };
     let mut found = StageReport::new(stage, &[test]);
     let outcome = verdict::read(&finished, asked);
-    // A process without a verdict has died in its last run.
-    output.print(outcome.world.schedule.is_some() || outcome.seed.is_none());
+    output.print(&outcome);
     found.tests[0].outcome = outcome;
     let report = Report {
         course: course.version.clone(),

@@ -40,6 +40,13 @@ pub struct Job {
     pub mute: bool,
 }
 
+impl Job {
+    /// Returns true if the test needs several seeds, as a storm does.
+    pub(crate) fn is_random(&self) -> bool {
+        self.seeds.len() > 1
+    }
+}
+
 /// The settings for running tests.
 #[derive(Debug, Clone)]
 pub struct Runner {
@@ -78,12 +85,7 @@ impl Runner {
         let red = AtomicBool::new(false);
         let outcomes: Vec<Mutex<Option<Outcome>>> = jobs.iter().map(|_| Mutex::new(None)).collect();
         let take_turns = jobs.iter().all(|job| job.subject.is_some());
-        // Start long tests first, so that all cores finish at about the same time. If tests may be
-        // skipped, keep the course order.
-        let mut order: Vec<usize> = (0..jobs.len()).collect();
-        if !self.give_up && !self.stop_at_red {
-            order.sort_by_key(|&at| std::cmp::Reverse(jobs[at].seeds.len()));
-        }
+        let order = self.order(jobs);
         thread::scope(|scope| {
             for worker in 0..self.jobs.clamp(1, jobs.len().max(1)) {
                 let (next, hanging, red, outcomes, order) =
@@ -129,6 +131,23 @@ impl Runner {
         outcomes
     }
 
+    /// Returns the positions of the jobs in the order of their starts.
+    fn order(&self, jobs: &[Job]) -> Vec<usize> {
+        let mut order: Vec<usize> = (0..jobs.len()).collect();
+        if self.stop_at_red {
+            return order;
+        }
+        // Start long tests first, so that all cores finish at about the same time. If tests may be
+        // skipped, keep the course order.
+        if !self.give_up {
+            order.sort_by_key(|&at| std::cmp::Reverse(jobs[at].seeds.len()));
+        }
+        // But the stories and then the small cases come before those, because a student can read
+        // their failure while the random tests run.
+        order.sort_by_key(|&at| (jobs[at].is_random(), verdict::tries_every_case(&jobs[at].test)));
+        order
+    }
+
     /// Runs undecided tests again, one at a time, because a busy machine can make tests reach their
     /// time limit. Also runs the tests that were skipped because of them. If two of these runs are
     /// undecided again, the remaining ones are not repeated.
@@ -162,6 +181,15 @@ impl Runner {
 
     /// Runs one test, at most until `stop` returns true.
     pub(crate) fn until(&self, job: &Job, stop: &mut dyn FnMut() -> bool) -> Outcome {
+        self.counting_cases(job, stop).0
+    }
+
+    /// Like [`Runner::until`], but also returns the number of small cases before the test's last one.
+    pub(crate) fn counting_cases(
+        &self,
+        job: &Job,
+        stop: &mut dyn FnMut() -> bool,
+    ) -> (Outcome, Option<u64>) {
         let backstop = Duration::from_secs(self.limits.backstop_seconds.max(1));
         let mut command = self.limits().command(&self.helper, &job.program);
         // A backtrace would hide the relevant lines, because only the last lines are shown.
@@ -182,11 +210,15 @@ impl Runner {
             backstop,
         };
         match process::run_until(command, backstop, stop) {
-            Ok(finished) => verdict::read(&one_run::last(finished), asked),
-            Err(e) => Outcome::without_line(
-                Status::Undecided,
-                format!("{MACHINE_FAULT}: the grader could not start {}: {e}", shown(&job.program)),
-            ),
+            Ok(finished) => {
+                let earlier_cases = one_run::last_case(&finished.stdout).map(|(count, _)| count);
+                (verdict::read(&one_run::last(finished), asked), earlier_cases)
+            }
+            Err(e) => {
+                let program = shown(&job.program);
+                let why = format!("{MACHINE_FAULT}: the grader could not start {program}: {e}");
+                (Outcome::without_line(Status::Undecided, why), None)
+            }
         }
     }
 

@@ -79,6 +79,7 @@ impl StageRun<'_> {
     ) -> Option<StageReport> {
         let started = Instant::now();
         let mut repeated = BTreeSet::new();
+        let is_random = |test: &str| jobs.iter().any(|job| job.test == test && job.is_random());
         loop {
             match outcomes.recv_timeout(PATIENCE / 10) {
                 Ok((at, outcome)) => found.tests[at].outcome = outcome,
@@ -86,7 +87,7 @@ impl StageRun<'_> {
                 Err(RecvTimeoutError::Disconnected) => return None,
             }
             while started.elapsed() >= PATIENCE
-                && let Some(first) = job_of(jobs, found.certain_failure())
+                && let Some(first) = job_of(jobs, found.early_failure(is_random))
             {
                 if !repeated.insert(&first.test) {
                     return Some(found);

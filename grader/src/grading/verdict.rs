@@ -20,6 +20,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use sim_base::failure::{BREAKS_ITS_CONTRACT, NO_CASE_HAS_REACHED};
 use sim_base::link::{MACHINE_FAULT, is_from_outside};
 
 use crate::grading::process::Finished;
@@ -149,10 +150,15 @@ impl Outcome {
         is_late || self.world.schedule.is_some() || test.contains("::storm::")
     }
 
+    /// Returns true if a test of small cases has stopped in one of them. Otherwise, its outcome is
+    /// about all cases.
+    pub(crate) fn is_about_the_last_case(&self) -> bool {
+        self.status != Status::Pass && !self.broke.starts_with(NO_CASE_HAS_REACHED)
+    }
+
     /// Returns the hole whose contract this failure quotes, if it quotes one.
     pub(crate) fn broken_contract(&self) -> Option<&str> {
-        let (hole, _) =
-            self.broke.strip_prefix('`')?.split_once(sim_base::failure::BREAKS_ITS_CONTRACT)?;
+        let (hole, _) = self.broke.strip_prefix('`')?.split_once(BREAKS_ITS_CONTRACT)?;
         Some(hole)
     }
 

@@ -43,6 +43,7 @@ mod read_lines;
 mod resetting;
 mod running;
 mod similar;
+mod small_cases;
 mod start;
 mod steps;
 mod structure;

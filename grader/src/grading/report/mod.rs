@@ -249,12 +249,22 @@ impl StageReport {
         failures
     }
 
-    /// Returns the first failure, if no test that has yet to run can come before it.
-    pub(crate) fn certain_failure(&self) -> Option<&TestReport> {
+    /// Returns the first failure, if no test that has yet to run is expected before it.
+    ///
+    /// A small case does not wait for the tests whose name `is_random`. They take most of the time,
+    /// and come before it only if they fail too early to count as storms.
+    pub(crate) fn early_failure(&self, is_random: impl Fn(&str) -> bool) -> Option<&TestReport> {
         let first = self.first_failure()?;
+        let is_open = |test: &TestReport| test.outcome.status == Status::NotRun && !test.is_storm();
+        let is_open_story = |test: &TestReport| is_open(test) && test.is_directed();
         let mut earlier = self.tests.iter().take_while(|test| test.name != first.name);
-        let waits = earlier.any(|test| test.outcome.status == Status::NotRun && test.is_directed());
-        (first.outcome.status == Status::Fail && first.is_directed() && !waits).then_some(first)
+        let waits = if first.is_directed() {
+            earlier.any(is_open_story)
+        } else {
+            let mut before = earlier.chain(self.tests.iter().filter(|test| test.is_directed()));
+            before.any(|test| is_open(test) && !is_random(&test.name))
+        };
+        (first.outcome.status == Status::Fail && !first.is_storm() && !waits).then_some(first)
     }
 }
 
