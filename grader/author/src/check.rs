@@ -25,7 +25,7 @@ use grader::model::workspace::{COURSE, Workspace};
 use grader::student::upgrade::carried;
 use sim_base::harness::former_names;
 
-use super::{steps, storms};
+use super::{quotations, steps, storms};
 use crate::anchors::anchors;
 use crate::zoo;
 
@@ -66,6 +66,8 @@ pub fn check(workspace: &Workspace) -> Result<Vec<Complaint>> {
         if !track::is_on(workspace) {
             checker.complaints.extend(zoo::guesses::check(workspace, &course));
             checker.complaints.extend(steps::check(workspace, &course));
+            checker.complaints.extend(quotations::check(workspace, &course)?);
+            checker.complaints.extend(zoo::right::load(workspace, &course)?.1);
         }
     }
     let mut complaints = checker.complaints;

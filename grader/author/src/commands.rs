@@ -15,6 +15,7 @@ use grader::student::list::{self, count};
 
 use super::start;
 use crate::handout::Scope;
+use crate::zoo::right::Solution;
 use crate::{check, gallery, handout, ladder, similar, sweep, viva, zoo};
 
 /// Runs a command, and returns its exit code.
@@ -126,29 +127,53 @@ fn sweep(args: Sweep, app: &App) -> Result<ExitCode> {
 
 fn zoo(args: Zoo, app: &App) -> Result<ExitCode> {
     let course = app.workspace.course()?;
-    let (all, broken) = match &args.mutants {
+    let (all, mut broken) = match &args.mutants {
         None => zoo::load(&app.workspace)?,
         Some(list) => (mutants_in(&app.here.join(list), app, &course)?, Vec::new()),
     };
+    let (mut solutions, unfit) = match &args.mutants {
+        None => zoo::right::load(&app.workspace, &course)?,
+        Some(_) => Default::default(),
+    };
+    broken.extend(unfit);
     for complaint in &broken {
         say(&format!("{complaint}\n"));
     }
-    let bugs = zoo::select(&all, &args.what)?;
+    let bugs = select(&all, &mut solutions, &args.what)?;
+    let shows_bugs = !bugs.is_empty() || solutions.is_empty();
     if args.list {
-        say(&zoo::list(&bugs, app.paint()));
+        let mut lists = Vec::from_iter(shows_bugs.then(|| zoo::list(&bugs, app.paint())));
+        lists.extend((!solutions.is_empty()).then(|| zoo::right::list(&solutions)));
+        say(&lists.join("\n"));
         return Ok(success(broken.is_empty()));
     }
     let options = Options { jobs: args.jobs, ..Options::default() };
     let progress = app.progress();
     let findings = zoo::hunt(&app.workspace, &course, &bugs, &options, args.fresh, &progress)?;
     drop(progress);
-    say(&zoo::render(&findings, &bugs, app.paint()));
+    if shows_bugs {
+        say(&zoo::render(&findings, &bugs, app.paint()));
+    }
     let misleading = zoo::FirstFailures::read(&app.workspace)?.misleading(&findings);
     for complaint in &misleading {
         say(&format!("\n{complaint}\n"));
     }
+    let mut trial = zoo::right::Trial::default();
+    if !solutions.is_empty() {
+        let progress = app.progress();
+        trial = zoo::right::grade(
+            &app.workspace,
+            &course,
+            &solutions,
+            &options,
+            args.fresh,
+            &progress,
+        )?;
+        drop(progress);
+        say(&trial.render());
+    }
     if let Some(file) = args.json {
-        zoo::json(&findings, &file)?;
+        zoo::json_with_solutions(&findings, &trial, &file)?;
     }
     let is_good = match &args.mutants {
         None => {
@@ -164,7 +189,28 @@ fn zoo(args: Zoo, app: &App) -> Result<ExitCode> {
         let file = app.here.join(file);
         std::fs::write(&file, page).with_context(|| format!("cannot write {}", file.display()))?;
     }
-    Ok(success(is_good))
+    Ok(success(is_good && trial.is_good()))
+}
+
+/// Returns the bugs that these words select, and keeps only the solutions that they select.
+fn select<'a>(
+    bugs: &'a [zoo::Bug],
+    solutions: &mut Vec<Solution>,
+    words: &[String],
+) -> Result<Vec<&'a zoo::Bug>> {
+    if words.is_empty() {
+        return zoo::select(bugs, words);
+    }
+    solutions.retain(|solution| words.iter().any(|word| solution.is_selected_by(word)));
+    let mut of_bugs = Vec::new();
+    for word in words {
+        match zoo::select(bugs, std::slice::from_ref(word)) {
+            Ok(_) => of_bugs.push(word.clone()),
+            Err(_) if solutions.iter().any(|solution| solution.is_selected_by(word)) => {}
+            Err(unknown) => return Err(unknown),
+        }
+    }
+    if of_bugs.is_empty() { Ok(Vec::new()) } else { zoo::select(bugs, &of_bugs) }
 }
 
 /// Reads a list of mutants and keeps those in the bodies of holes.

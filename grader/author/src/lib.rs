@@ -20,6 +20,7 @@ pub mod commands;
 pub mod gallery;
 pub mod handout;
 pub mod ladder;
+mod quotations;
 mod readme;
 pub mod similar;
 mod start;

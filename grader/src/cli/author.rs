@@ -95,16 +95,16 @@ pub struct Sweep {
     pub jobs: Option<usize>,
 }
 
-/// For authors: plant each known mistake and check that a test catches it
+/// For authors: try the tests on known mistakes and on right solutions
 #[derive(Debug, Args)]
 pub struct Zoo {
-    /// Stages or bugs to try (default: all)
+    /// Stages, bugs or right solutions to try; `right` means all of the latter (default: all)
     #[arg(value_name = "STAGE|BUG")]
     pub what: Vec<String>,
-    /// List the bugs and run nothing
+    /// List the bugs and the right solutions, and run nothing
     #[arg(long)]
     pub list: bool,
-    /// Try every bug again, including those caught before
+    /// Try everything again, including the bugs that were caught before
     #[arg(long)]
     pub fresh: bool,
     /// The number of tests to run at once (default: one per core)

@@ -5,16 +5,15 @@ use std::fs;
 use std::time::Instant;
 
 use anyhow::Result;
-use grader::grading::cargo_build;
-use grader::grading::grade::{Options, Programs, first_failure, runner, seeds, wanted};
+use grader::grading::grade::{Options, first_failure};
 use grader::grading::report::progress::Progress;
-use grader::grading::run::{Job, Runner};
 use grader::grading::verdict::{Outcome, Status};
 use grader::model::course::{Course, Stage, Test};
-use grader::model::tree::{self, Files, leave_out_authors_parts};
+use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 use serde::{Deserialize, Serialize};
 
+use super::planter::Planter;
 use super::{Bug, FirstFailures};
 
 /// The result for a bug.
@@ -104,29 +103,18 @@ pub fn hunt(
     fresh: bool,
     progress: &Progress,
 ) -> Result<Vec<Finding>> {
-    let mut files = tree::read_course(&workspace.root)?;
-    // The whole hunt uses these files, even if the author edits the workspace meanwhile.
     let mut fingerprints = BTreeMap::new();
     for package in course.packages() {
         fingerprints.insert(package, tree::fingerprint(&workspace.sources(package)?));
     }
-    leave_out_authors_parts(&mut files)?;
-    let copy = workspace.copy("zoo", files.clone())?;
-    let mut runner = runner(course, options)?;
-    (runner.give_up, runner.stop_at_red) = (true, true);
     let state = workspace.scratch().join("zoo.json");
     let memory = fs::read(&state).ok().and_then(|text| serde_json::from_slice(&text).ok());
     let mut hunter = Hunter {
         course,
-        folders: workspace.student_folders(course)?,
-        files,
-        copy,
-        runner,
+        planter: Planter::new(workspace, course, options, progress)?,
         options,
-        planted: Vec::new(),
         reference: BTreeMap::new(),
         first: FirstFailures::read(workspace)?,
-        progress,
     };
     let mut memory: Memory = memory.unwrap_or_default();
     let mut findings = Vec::new();
@@ -156,7 +144,7 @@ pub fn hunt(
         }
         findings.push(finding);
     }
-    hunter.plant(&Files::new())?;
+    hunter.planter.plant(&Files::new())?;
     Ok(findings)
 }
 
@@ -173,18 +161,11 @@ fn bug_fingerprint(bug: &Bug, stage: &Stage) -> u64 {
 
 struct Hunter<'a> {
     course: &'a Course,
-    folders: BTreeMap<String, String>,
-    /// The files of the reference. The manifests of the copy also have a mark in their version.
-    files: Files,
-    copy: Workspace,
-    runner: Runner,
+    planter: Planter<'a>,
     options: &'a Options,
-    /// The files that are currently changed in the copy.
-    planted: Vec<String>,
     /// The stages that ran without a bug, each with the first test that did not pass.
     reference: BTreeMap<String, Option<String>>,
     first: FirstFailures,
-    progress: &'a Progress,
 }
 
 impl Hunter<'_> {
@@ -193,7 +174,7 @@ impl Hunter<'_> {
         let Some(at) = course.stages.iter().position(|s| s.id == bug.stage) else {
             return Ok(HuntResult::Waits);
         };
-        let changed = match bug.patch.apply(&self.files) {
+        let changed = match bug.patch.apply(&self.planter.files) {
             Ok(changed) => changed,
             Err(e) => {
                 let why = format!("{}:{}: {}; {}", bug.file, e.line, e.what, e.mend);
@@ -208,19 +189,19 @@ impl Hunter<'_> {
         if let Some(test) = self.red_without(&stages)? {
             return Ok(HuntResult::ReferenceIsRed { test });
         }
-        self.plant(&changed)?;
-        let programs = match self.build(stages[0], what)? {
+        self.planter.plant(&changed)?;
+        let programs = match self.planter.build(stages[0], what)? {
             Ok(programs) => programs,
             Err(error) => return Ok(HuntResult::DoesNotCompile { error }),
         };
         let tests: Vec<&Test> = stages.iter().flat_map(|s| &s.tests).collect();
-        let outcomes = self.run(&tests, &programs, what);
+        let outcomes = self.planter.run(&tests, &programs, what);
         let red = tests.iter().zip(&outcomes).find(|(_, o)| o.status == Status::Fail);
         if let Some((test, outcome)) = red.filter(|_| !bug.is_mutant)
             && (outcome.is_of_a_storm(&test.name) || !self.first.allows(&bug.id, &test.name))
         {
             let options = Options { stages: vec![bug.stage.clone()], ..self.options.clone() };
-            let shown = first_failure(&self.copy, course, &options)?;
+            let shown = first_failure(&self.planter.copy, course, &options)?;
             if let Some(test) = shown.filter(|test| test.outcome.status == Status::Fail) {
                 return Ok(caught(&test.name, &test.outcome));
             }
@@ -239,44 +220,17 @@ impl Hunter<'_> {
         let new: Vec<&Stage> =
             stages.iter().copied().filter(|s| !self.reference.contains_key(&s.id)).collect();
         if !new.is_empty() {
-            self.plant(&Files::new())?;
-            let programs = self.build(stages[0], "without a bug")?.map_err(anyhow::Error::msg)?;
+            self.planter.plant(&Files::new())?;
+            let programs =
+                self.planter.build(stages[0], "without a bug")?.map_err(anyhow::Error::msg)?;
             for stage in new {
                 let tests: Vec<&Test> = stage.tests.iter().collect();
                 let what = format!("stage {} without a bug", stage.id);
-                let outcomes = self.run(&tests, &programs, &what);
+                let outcomes = self.planter.run(&tests, &programs, &what);
                 let red = tests.iter().zip(outcomes).find(|(_, o)| o.status != Status::Pass);
                 self.reference.insert(stage.id.clone(), red.map(|(test, _)| test.name.clone()));
             }
         }
         Ok(stages.iter().find_map(|s| self.reference.get(&s.id).cloned().flatten()))
-    }
-
-    /// Writes these files into the copy and restores the files that were changed before.
-    fn plant(&mut self, changed: &Files) -> Result<()> {
-        let mut write = changed.clone();
-        for path in std::mem::take(&mut self.planted) {
-            if let (false, Some(old)) = (write.contains_key(&path), self.files.get(&path)) {
-                write.insert(path, old.clone());
-            }
-        }
-        self.planted = changed.keys().cloned().collect();
-        tree::write(&self.copy.root, &write)
-    }
-
-    fn build(&self, stage: &Stage, what: &str) -> Result<std::result::Result<Programs, String>> {
-        let colours = self.options.colours;
-        let built =
-            cargo_build::build(&self.copy, &wanted(&[stage], false), colours, self.progress)?;
-        self.progress.step(what);
-        let folder = self.copy.root.join(&self.folders[&stage.package]);
-        Ok(Programs::of(stage, &folder, &built, false))
-    }
-
-    fn run(&self, tests: &[&Test], programs: &Programs, what: &str) -> Vec<Outcome> {
-        self.progress.phase(what, tests.len());
-        let job = |test: &&Test| Job { brief: true, ..programs.job(&test.name, seeds(test, None)) };
-        let jobs: Vec<Job> = tests.iter().map(job).collect();
-        self.runner.run(&jobs, self.progress)
     }
 }

@@ -18,11 +18,15 @@
 //! Caught bugs are saved in `target/grade/zoo.json`, with a fingerprint of the bug and of the
 //! sources of the stage's tests. So an interrupted run continues where it stopped, and a change in
 //! project 4 does not repeat the bugs of project 2. A bug that survived is tried again each time.
+//!
+//! The zoo also keeps [`right`] solutions, which every test must accept.
 
 mod first;
 pub(crate) mod guesses;
 mod hunt;
 pub mod mutants;
+mod planter;
+pub(crate) mod right;
 mod table;
 
 pub(crate) use first::FirstFailures;
@@ -30,4 +34,5 @@ pub use grader::generate::bugs::{
     Bug, Diff, Edit, FOLDER, Patch, Wrong, check, load, parse, parse_stage, select,
 };
 pub use hunt::{Finding, HuntResult, hunt};
+pub(crate) use table::json_with_solutions;
 pub use table::{json, list, matrix, render};

@@ -8,6 +8,7 @@ use grader::student::list::count;
 use serde::Serialize;
 use std::path::Path;
 
+use super::right::Trial;
 use super::{Bug, Finding, HuntResult};
 
 /// Lists the bugs.
@@ -113,6 +114,7 @@ struct Whole<'a> {
     format: u32,
     caught: usize,
     findings: &'a [Finding],
+    right_solutions: &'a Trial,
 }
 
 /// Writes the findings to a file as JSON.
@@ -120,8 +122,13 @@ struct Whole<'a> {
 /// # Errors
 /// The file cannot be written.
 pub fn json(findings: &[Finding], file: &Path) -> Result<()> {
+    json_with_solutions(findings, &Trial::default(), file)
+}
+
+/// Like [`json`], with the results of the right solutions.
+pub(crate) fn json_with_solutions(findings: &[Finding], trial: &Trial, file: &Path) -> Result<()> {
     let caught = findings.iter().filter(|f| matches!(f.result, HuntResult::Caught { .. })).count();
-    let whole = Whole { format: 1, caught, findings };
+    let whole = Whole { format: 1, caught, findings, right_solutions: trial };
     let text = serde_json::to_string_pretty(&whole).unwrap_or_default() + "\n";
     std::fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))
 }

@@ -99,6 +99,7 @@ fn forget(root: &Path) {
         "hints.json",
         "failures.json",
         "zoo.json",
+        "zoo-right.json",
         "sweep.json",
     ] {
         let _ = fs::remove_file(root.join("target/grade").join(state));
