@@ -63,9 +63,9 @@ impl SnapSource {
         let nothing =
             || Error::Corrupt(format!("region {region} has no data to make a snapshot of"));
         let local = load_region(&view, region)?.ok_or_else(nothing)?;
-        // A tombstone or an `Applying` peer has incomplete data, which would still get valid
-        // checksums. For `Applying`, this is a second guard: one worker builds and installs, one
-        // job at a time.
+        // Incomplete data would still get valid checksums. This is a second guard: one worker
+        // builds, installs and removes, one job at a time, and a store drops what was built for a
+        // peer that is gone.
         if local.state() != PeerState::Normal {
             return Err(nothing());
         }

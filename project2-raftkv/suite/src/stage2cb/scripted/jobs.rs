@@ -39,7 +39,8 @@ fn a_snapshot_is_built_from_one_view(run: &mut Tester<'_>) -> Outcome {
 // graded: 2CB after 2CB.snap_build, since 0.1.17, chapter-2c.md#building-a-snapshot
 /// No snapshot is built of a peer that was removed.
 ///
-/// In project 3, a removed peer leaves a tombstone, and then loses its data piece by piece.
+/// In project 3, a removed peer leaves a tombstone, and then loses its data. This is a second
+/// guard: its store also drops the snapshot.
 ///
 /// Hint: `Applying` is not the only state other than `Normal`.
 fn no_snapshot_is_built_from_a_tombstone(run: &mut Tester<'_>) -> Outcome {
