@@ -216,8 +216,9 @@ impl<'w, 'a> Subjects<'w, 'a> {
         Ok(Subjects { run, link, calls: None })
     }
 
-    /// Begins a case in this state. A failure shows only the calls from here on.
+    /// Begins a case in this state. A failure and its replay show only the calls from here on.
     pub fn begin_case(&mut self, state: impl Into<String>) {
+        sim::contract::begin_small_case();
         self.calls = Some(CallLog::new(state));
     }
 

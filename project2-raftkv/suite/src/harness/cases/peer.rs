@@ -3,7 +3,7 @@
 //! No write of a case reaches the files: the storage keeps new entries in its cache, and the judge
 //! only reports that they are durable or applied. So the next case opens the same files again.
 
-use sim::contract::{Check, Checks};
+use sim::contract::{Check, Checks, begin_small_case};
 use sim::failure::{Outcome, show};
 
 use super::history::{History, Image};
@@ -150,6 +150,7 @@ pub(crate) fn check_all(
             truncated.0
         );
         for steps in steps {
+            begin_small_case();
             bench.open()?;
             bench.done(Input::StartPeer { me: 1, max_uncommitted: u64::MAX })?;
             let mut trial = Trial::new(&mut bench, &mut checks, members, &image, commit);

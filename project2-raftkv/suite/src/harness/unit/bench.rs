@@ -271,8 +271,9 @@ impl<'w, 'a> Bench<'w, 'a> {
         &mut self.run.rng
     }
 
-    /// Begins a case in this state. A failure shows only the calls from here on.
+    /// Begins a case in this state. A failure and its replay show only the calls from here on.
     pub(crate) fn begin_case(&mut self, state: impl Into<String>) {
+        sim::contract::begin_small_case();
         self.calls = CallLog::new(state);
     }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use sim::contract::{Check, Checks};
+use sim::contract::{Check, Checks, begin_small_case};
 use sim::failure::Outcome;
 
 use crate::harness::cases::commands::{Command, Kind, Target, show_oddities};
@@ -127,6 +127,7 @@ const CHECKS: [Check<Call>; 5] = [
 
 /// Applies a task whose last entry has the index before or after the right one.
 fn apply_with_gap(bench: &mut Bench<'_, '_>, kinds: &[Kind], is_early: bool) -> Outcome<Call> {
+    begin_small_case();
     bench.open()?;
     let mut replica = Replica::new();
     let mut entries: Vec<Entry> = kinds.iter().map(|kind| replica.apply(*kind)).collect();

@@ -1,7 +1,7 @@
 //! The fate of a new request depends on the peer's role, and on the region, the peer, the term and
 //! the epoch in its header. A write also depends on its keys, and on the writes before it.
 
-use sim::contract::{Check, Checks};
+use sim::contract::{Check, Checks, begin_small_case};
 use sim::failure::Outcome;
 
 use crate::harness::unit::bench::{Bench, REGION, Tester};
@@ -31,6 +31,8 @@ impl Role {
     }
 
     fn enter(&self, bench: &mut Bench<'_, '_>, max_uncommitted: u64) -> Outcome {
+        // A failure on the way to this role does not belong to the previous case.
+        begin_small_case();
         bench.open()?;
         bench.done(Input::StartPeer { me: 1, max_uncommitted })?;
         self.inputs.iter().try_for_each(|input| bench.ask(input.clone()).map(drop))

@@ -1,7 +1,7 @@
 //! An append to the storage depends on how its entries change the log, on the news in its hard
 //! state, and on the append before it, which may be in the same batch.
 
-use sim::contract::{Check, Checks};
+use sim::contract::{Check, Checks, begin_small_case};
 use sim::failure::Outcome;
 
 use crate::harness::cases::Place;
@@ -190,6 +190,7 @@ fn every_small_change_is_persisted(run: &mut Tester<'_>) -> Outcome {
             };
             let Some(steps) = case.iter().map(step).collect::<Option<Vec<_>>>() else { continue };
             count += 1;
+            begin_small_case();
             let append = Op::Append(REGION, start.entries.clone());
             bench.write_log(vec![Op::Clear(REGION), append, Op::State(REGION, state)])?;
             bench.open()?;

@@ -160,6 +160,7 @@ fn every_small_snapshot_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
     let orders: [(u64, &[&str]); 3] =
         [(3, &["default", "lock", "write"]), (1, &["lock", "write"]), (3, &["write", "default"])];
     for (members, families) in orders {
+        bench.begin_case("both files are empty");
         bench.reopen([Vec::new(), Vec::new()])?;
         bench.done(Input::Create((1..=members).collect()))?;
         bench.open()?;

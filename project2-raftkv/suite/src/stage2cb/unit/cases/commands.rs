@@ -2,7 +2,7 @@
 //! on its form, and on the command before it.
 
 use proto::raft_cmdpb::{AdminCmdType, AdminRequest, CompactLogRequest};
-use sim::contract::{Check, Checks};
+use sim::contract::{Check, Checks, begin_small_case};
 use sim::failure::Outcome;
 
 use crate::harness::cases::{Place, show_places};
@@ -123,6 +123,7 @@ fn apply(
 ) -> Outcome<Call> {
     let start =
         ApplyState { applied: APPLIED, truncated: place(truncated), commit: place(APPLIED) };
+    begin_small_case();
     bench.done(Input::PutApplyState(start))?;
     bench.open()?;
     let first_command = first.map(|index| Command { index, form: Form::Right });

@@ -97,6 +97,7 @@ const CHECKS: [Check<Call>; 5] = [
 
 /// Makes peer 1 of new files the leader, whose log n2 has. Returns the size of the log in bytes.
 fn lead(bench: &mut Bench<'_, '_>, members: u64, truncated: u64) -> Outcome<u64> {
+    bench.begin_case("both files are empty");
     bench.reopen([Vec::new(), Vec::new()])?;
     bench.done(Input::Create((1..=members).collect()))?;
     let state = State { term: 6, vote: 0, commit: INIT.0, last: 7 };
