@@ -47,6 +47,8 @@ impl<N: RaftNode> Peer<N> {
         let log_bytes = self.log_bytes + data_bytes(&ready.entries);
         let committed = ready.committed_entries.last().map(|entry| entry.index);
         self.take_apart(ready, round)?;
+        // A task without entries would cost a commit of the data, even for a heartbeat.
+        round.apply.retain(|task| !task.entries.is_empty());
         if let Some(committed) = committed {
             self.node.storage_mut().handed_out(committed);
         }

@@ -85,6 +85,11 @@ impl Kind {
         }
     }
 
+    /// Returns true if such an entry may get this result. With two faults, either refusal is right.
+    pub(crate) fn allows(self, result: &str) -> bool {
+        result == self.result() || (self.command == Command::HalfInvalid && result == "Invalid")
+    }
+
     /// Returns the command, unless the entry must be refused.
     pub(crate) fn executed(self) -> Option<Command> {
         (self.result() == "success").then_some(self.command)

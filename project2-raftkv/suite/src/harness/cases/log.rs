@@ -68,10 +68,10 @@ fn observe(bench: &mut Bench<'_, '_>, case: &Case) -> Outcome<Call> {
             Op::Compact(_, index) => {
                 compacted = compacted.max(*index);
                 call.needed.retain(|entry| entry.index > *index);
-                // The last round may stay.
-                // A round ends before the next one, which may have replaced its last entries.
-                let useless = rounds.windows(2).filter(|pair| pair[1][0].index <= index + 1);
-                call.useless.extend(useless.map(|pair| pair[0][0].clone()));
+                // The last round may stay, and so may one whose later entries were replaced.
+                let earlier = &rounds[..rounds.len().saturating_sub(1)];
+                let useless = earlier.iter().filter(|round| round[round.len() - 1].index <= *index);
+                call.useless.extend(useless.map(|round| round[0].clone()));
             }
             Op::State(..) | Op::Clear(_) => {}
         }

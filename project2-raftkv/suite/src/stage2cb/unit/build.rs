@@ -89,8 +89,9 @@ fn the_label_names_the_members(run: &mut Tester<'_>) -> Outcome {
     some_data(&mut bench)?;
     let built = bench.build(1 << 20)?;
     let (snapshot, data) = label(&built)?;
-    let voters =
+    let mut voters =
         snapshot.metadata.and_then(|metadata| metadata.conf_state).unwrap_or_default().voters;
+    voters.sort_unstable();
     same("the label has the wrong voters", "they are", &vec![1, 2, 3], &voters)?;
     let region = data.region.unwrap_or_default();
     same(

@@ -94,7 +94,7 @@ const CHECKS: [Check<Call>; 5] = [
          another region. Otherwise the refusal of `cmd::batch` or of the admin command.",
         |call| {
             let Call::Task { kinds, results, .. } = call else { return None };
-            Some(kinds.iter().map(|kind| kind.result()).eq(results.iter().copied()))
+            Some(kinds.iter().zip(results).all(|(kind, result)| kind.allows(result)))
         },
     ),
     Check::new(

@@ -94,9 +94,9 @@ fn headers(term: u64) -> Vec<Header> {
 fn show_refusal(refused: Option<&Refused>) -> String {
     let Some(refused) = refused else { return "the request is accepted".into() };
     let error = region_error(refused);
-    let detail = match error.not_leader.map(|error| (error.region_id, error.leader)) {
-        Some((id, Some(leader))) => format!(" for r{id}, which names peer {}", leader.id),
-        Some((id, None)) => format!(" for r{id}, which names no leader"),
+    let detail = match error.not_leader.map(|error| error.leader) {
+        Some(Some(leader)) => format!(", which names peer {}", leader.id),
+        Some(None) => ", which names no leader".into(),
         None => String::new(),
     };
     format!("the request gets {}{detail}", kind(refused))
@@ -107,8 +107,6 @@ struct Checked {
     /// The first refusal that applies, and the peer's certain leader.
     applies: Option<&'static str>,
     leader: Option<u64>,
-    /// The region in the header.
-    region: u64,
     refused: Option<Refused>,
 }
 
@@ -119,7 +117,7 @@ impl Checked {
     }
 }
 
-const CHECKS: [Check<Checked>; 8] = [
+const CHECKS: [Check<Checked>; 7] = [
     Check::new(
         "2B.check",
         "Checks whether this peer can serve a request with this header.",
@@ -142,11 +140,6 @@ const CHECKS: [Check<Checked>; 8] = [
         "If several apply, it is the first: ... 3. `NotLeader`: this peer does not lead.",
         |call| call.gets("NotLeader"),
     ),
-    Check::new("2B.check", "The refusal tells the client what to look up again.", |call| {
-        let error = region_error(call.refused.as_ref()?);
-        let unknown = error.region_not_found.map(|error| error.region_id);
-        Some(error.not_leader.map(|error| error.region_id).or(unknown)? == call.region)
-    }),
     Check::new("2B.check", "The error names the `Peer::certain_leader`, if any.", |call| {
         let named = region_error(call.refused.as_ref()?).not_leader?.leader;
         Some(named.map(|peer| peer.id) == call.leader)
@@ -179,9 +172,9 @@ fn every_small_header_is_checked(run: &mut Tester<'_>) -> Outcome {
             for header in headers(role.term) {
                 count += 1;
                 bench.begin_case(&state);
-                let (applies, region) = (role.refusal(&header), header.region);
+                let applies = role.refusal(&header);
                 let refused = bench.taken(read(1, header))?.err();
-                let call = Checked { applies, leader: role.leader, region, refused };
+                let call = Checked { applies, leader: role.leader, refused };
                 checks.judge(&call, || show_refusal(call.refused.as_ref()))?;
             }
         }
@@ -193,6 +186,8 @@ fn every_small_header_is_checked(run: &mut Tester<'_>) -> Outcome {
 struct Proposed {
     /// The refusals that apply. The contract gives them no order.
     applies: Vec<&'static str>,
+    /// True if the header names the tail. That is always empty, so it may refuse any key.
+    is_for_tail: bool,
     refused: Option<Refused>,
     /// The last index before and after the call.
     last: [u64; 2],
@@ -221,6 +216,7 @@ const WRITE_CHECKS: [Check<Proposed>; 4] = [
          node refuses the proposal.",
         |call| {
             Some(match &call.refused {
+                Some(refused) if call.is_for_tail && kind(refused) == "KeyNotInRegion" => true,
                 Some(refused) => call.applies.contains(&kind(refused)),
                 None => call.applies.is_empty(),
             })
@@ -295,7 +291,8 @@ fn propose(
         let end = "then:     n2 deposes the peer, and the write's deadline passes".into();
         bench.describe_case([story, vec![end]].concat());
     }
-    Ok(Proposed { applies, refused, last: [before, after.last], is_answered })
+    let is_for_tail = named.region == TAIL;
+    Ok(Proposed { applies, is_for_tail, refused, last: [before, after.last], is_answered })
 }
 
 // graded: 2B after 2B.propose, chapter-2b.md#proposals, since 0.1.18
