@@ -186,6 +186,8 @@ fn installation<'a>(
         let key = keys::snapshot_part_key(REGION, part.number.into());
         batch.put(CF_DEFAULT, key, part.body[..part.body.len() - cut].to_vec());
     }
+    // Raft accepts only a snapshot that is ahead of the data.
+    batch.put(CF_DEFAULT, keys::apply_state_key(REGION), first_apply_state().encode_to_vec());
     let install = Install {
         region_id: REGION,
         snapshot: source.snapshot().clone(),

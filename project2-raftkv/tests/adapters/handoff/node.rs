@@ -5,10 +5,11 @@ use proto::eraftpb::Message;
 use raftcore::{Ready, Result, Role, StorageError};
 use raftkv::node::{NodeStatus, RaftNode};
 use raftkv::peer_storage::PeerStorage;
-use raftkv_suite::harness::scripted::{PEER, Report, TERM};
+use raftkv_suite::harness::scripted::{PEER, Report};
 
 pub struct ScriptedNode {
     pub storage: PeerStorage,
+    pub term: u64,
     pub committed: u64,
     pub last_index: u64,
     pub ready: Option<Ready>,
@@ -32,7 +33,7 @@ impl RaftNode for ScriptedNode {
     fn status(&self) -> NodeStatus {
         NodeStatus {
             role: Role::Leader,
-            term: TERM,
+            term: self.term,
             leader_id: PEER,
             committed: self.committed,
             last_index: self.last_index,

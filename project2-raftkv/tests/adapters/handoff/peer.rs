@@ -54,6 +54,8 @@ pub struct PeerUnderTest {
     peer: Peer<ScriptedNode>,
     apply: Apply<ReportApplied>,
     result: Option<ApplyResult<u64>>,
+    /// The applied entries that no Ready has handed out yet.
+    unlogged: Vec<Entry>,
     writer: Option<Waiter<Applied>>,
     last_ready: u64,
 }
@@ -68,8 +70,13 @@ impl PeerUnderTest {
             region_epoch: Some(RegionEpoch { conf_ver: 4, version: 1 }),
             peers: vec![member(PEER + 1, STORE + 1), member(PEER, STORE)],
         };
+        let hard_state = HardState { term: TERM, vote: 0, commit: INIT_INDEX };
+        let mut storage = create_from_split(super::empty_log()?, region.clone(), hard_state);
+        // The node serves reads, so an entry of its own term must be committed.
+        storage.restored(INIT_INDEX, TERM, region.clone(), hard_state);
         let node = ScriptedNode {
-            storage: create_from_split(super::empty_log()?, region.clone(), HardState::default()),
+            storage,
+            term: TERM,
             committed: INIT_INDEX,
             last_index: INIT_INDEX,
             ready: None,
@@ -81,6 +88,7 @@ impl PeerUnderTest {
             peer: Peer::new(node, member(PEER, STORE), INIT_INDEX, 3),
             apply: Apply::new(region, first_apply_state(), ReportApplied),
             result: None,
+            unlogged: Vec::new(),
             writer: None,
             last_ready: 0,
         })
@@ -118,10 +126,12 @@ impl PeerUnderTest {
                 self.apply(vec![eraftpb::Entry { entry_type, ..log_entry(entry) }])?;
             }
             ToPeer::Answer => {
+                self.log_applied_entries()?;
                 let result = self.result.as_mut().expect("the judge must apply entries first");
                 self.peer.answer(mem::take(&mut result.entries), &mut round);
             }
             ToPeer::Applied => {
+                self.log_applied_entries()?;
                 let result = self.result.take().expect("the judge must apply entries first");
                 self.report().outcomes = self.peer.on_applied(result, &mut round);
             }
@@ -144,6 +154,8 @@ impl PeerUnderTest {
                 self.peer.handle_ready(&mut round)?;
             }
             ToPeer::Confirm { request, index } => {
+                let node = self.peer.node_mut();
+                node.committed = node.committed.max(index);
                 let context = self.peer.node().read_requests.get(request).cloned();
                 let state = context.map(|request_ctx| ReadState { index, request_ctx });
                 self.ready_without_a_write(Vec::from_iter(state), &mut round)?;
@@ -159,6 +171,7 @@ impl PeerUnderTest {
     }
 
     fn apply(&mut self, entries: Vec<eraftpb::Entry>) -> Result<()> {
+        self.unlogged.extend(entries.iter().cloned().map(entry));
         let task = ApplyTask { region: REGION, entries };
         let result = self.apply.apply(task, &mut WriteBatch::new())?;
         let report = self.report();
@@ -169,6 +182,21 @@ impl PeerUnderTest {
             report.results.push(response.map_err(refused));
         }
         self.result = Some(result);
+        Ok(())
+    }
+
+    /// Makes the applied entries durable and committed, because a peer gets no other results (R1).
+    fn log_applied_entries(&mut self) -> Result<()> {
+        let entries = mem::take(&mut self.unlogged);
+        let Some(last) = entries.last() else { return Ok(()) };
+        let node = self.peer.node_mut();
+        node.term = node.term.max(last.term);
+        let mut round = Round::default();
+        for (new, committed) in [(entries.clone(), Vec::new()), (Vec::new(), entries)] {
+            self.peer.node_mut().ready = Some(self.next_ready(None, new, committed));
+            self.peer.handle_ready(&mut round)?;
+            self.peer.on_persisted(self.last_ready, &mut round)?;
+        }
         Ok(())
     }
 
@@ -210,7 +238,7 @@ impl PeerUnderTest {
         let ack = Message { msg_type, from: PEER, to: PEER + 1, term: TERM, ..Default::default() };
         Ready {
             number: self.last_ready,
-            hard_state: Some(HardState { term: TERM, vote: 0, commit }),
+            hard_state: Some(HardState { term: self.peer.node().term, vote: 0, commit }),
             snapshot,
             entries: entries.into_iter().map(log_entry).collect(),
             committed_entries: committed.into_iter().map(log_entry).collect(),

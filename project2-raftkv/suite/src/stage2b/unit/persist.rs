@@ -12,6 +12,11 @@ fn append(new: std::ops::RangeInclusive<u64>, term: u64, commit: bool) -> Input 
     Input::Append { entries: entries(new, term), hard: None, commit }
 }
 
+/// Returns an append with the hard state of its term, because no entry is newer than the term.
+fn append_in_new_term(new: std::ops::RangeInclusive<u64>, term: u64, commit: bool) -> Input {
+    Input::Append { entries: entries(new, term), hard: Some((term, 0, INIT.0)), commit }
+}
+
 fn hard(term: u64, vote: u64, commit: u64, now: bool) -> Input {
     Input::Append { entries: Vec::new(), hard: Some((term, vote, commit)), commit: now }
 }
@@ -25,8 +30,8 @@ fn hard(term: u64, vote: u64, commit: u64, now: bool) -> Input {
 fn appended_entries_are_readable_at_once(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
-    bench.done(append(6..=8, 6, false))?;
-    bench.done(append(9..=9, 7, false))?;
+    bench.done(append_in_new_term(6..=8, 6, false))?;
+    bench.done(append_in_new_term(9..=9, 7, false))?;
     let all = [entries(6..=8, 6), entries(9..=9, 7)].concat();
     same(
         "entries cannot be read before they are on the disk",
@@ -99,7 +104,7 @@ fn a_term_and_a_vote_survive_a_power_cut(run: &mut Tester<'_>) -> Outcome {
 fn a_shortened_log_ends_at_its_last_new_entry(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
-    bench.done(append(6..=12, 6, true))?;
+    bench.done(append_in_new_term(6..=12, 6, true))?;
     bench.done(Input::Append {
         entries: entries(7..=8, 7),
         hard: Some((7, 0, INIT.0)),
@@ -145,7 +150,7 @@ fn a_shortened_log_ends_at_its_last_new_entry(run: &mut Tester<'_>) -> Outcome {
 fn every_entry_that_the_state_names_is_there(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
-    bench.done(append(6..=9, 6, true))?;
+    bench.done(append_in_new_term(6..=9, 6, true))?;
     let before = bench.disks.clone();
     bench.done(Input::Append {
         entries: entries(8..=11, 7),
@@ -209,7 +214,7 @@ fn a_commit_index_goes_with_the_next_write(run: &mut Tester<'_>) -> Outcome {
 fn a_new_tail_of_the_same_length_is_written(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
-    bench.done(append(6..=8, 6, true))?;
+    bench.done(append_in_new_term(6..=8, 6, true))?;
     bench.done(hard(7, 0, INIT.0, true))?;
     bench.done(append(7..=8, 7, true))?;
     same(
@@ -244,7 +249,7 @@ fn the_last_term_is_not_the_current_term(run: &mut Tester<'_>) -> Outcome {
 fn appends_share_a_batch(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::region(run, 3)?;
     bench.open()?;
-    bench.done(append(6..=7, 6, false))?;
+    bench.done(append_in_new_term(6..=7, 6, false))?;
     bench.done(append(8..=8, 6, true))?;
     same(
         "a batch lacks the entries of one of its appends",
