@@ -89,6 +89,28 @@ struct Call {
 }
 
 impl Call {
+    /// Describes the first difference from the log that the appends have made.
+    fn fault(&self) -> String {
+        let Log { state, entries, due_commit, .. } = &self.log;
+        let (last, last_term) = (state.last, self.log.last_term());
+        if self.readable != *entries {
+            return format!("consensus must read {}", describe::entries(entries));
+        }
+        if self.terms[0] != Some(last_term) {
+            return format!("term({last}) must be {last_term}");
+        }
+        match &self.stored {
+            _ if self.terms[1].is_some() => format!("the log must end at {last}"),
+            Some((_, stored)) if stored != entries => {
+                format!("the file must have {}", describe::entries(entries))
+            }
+            Some((stored, _)) if *stored == (State { commit: stored.commit, ..*state }) => {
+                format!("the file must have commit={due_commit}")
+            }
+            _ => format!("the file must have {}", raft_state(state)),
+        }
+    }
+
     fn show(&self) -> String {
         let last = self.log.state.last;
         let [here, after] = self.terms.map(|term| term.map_or("none".into(), |t| t.to_string()));
@@ -97,8 +119,9 @@ impl Call {
         });
         let readable = describe::entries(&self.readable);
         format!(
-            "consensus reads {readable}, term({last})={here}, term({})={after}{stored}",
-            last + 1
+            "consensus reads {readable}, term({last})={here}, term({})={after}{stored}; but {}",
+            last + 1,
+            self.fault()
         )
     }
 }
@@ -124,7 +147,8 @@ const CHECKS: [Check<Call>; 3] = [
     ),
     Check::new(
         "2B.persist",
-        "A new commit index alone needs no write (R2). It reaches the disk with the next change.",
+        "A new commit index ... reaches the disk with the next entries, term or vote, even if the \
+         last index stays.",
         |call| {
             let (state, _) = call.stored.as_ref()?;
             Some((call.log.due_commit..=call.log.state.commit).contains(&state.commit))
