@@ -67,7 +67,8 @@ impl<N: RaftNode> Peer<N> {
     ///
     /// - After a power failure, the log can restore the effect of all entries after `durable` (R4).
     /// - No member needs a snapshot because of it, unless the log has reached twice one of the
-    ///   `limits`, measured as in [`Peer::log_is_long`].
+    ///   `limits`, measured as in [`Peer::log_is_long`]. A member that has not answered this
+    ///   leader yet may need any entry.
     ///
     /// The header names this region, this peer, and the current epoch and term.
     /// The term of the last entry to remove may be older.

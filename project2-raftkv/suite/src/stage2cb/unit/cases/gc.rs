@@ -27,7 +27,8 @@ struct Call {
     /// The last entry that all members are known to have.
     slowest: u64,
     durable: u64,
-    has_twice_a_limit: bool,
+    /// The length and the size of the log, each with its limit.
+    measures: [(u64, u64); 2],
     command: Option<(RaftRequestHeader, Place)>,
 }
 
@@ -36,7 +37,40 @@ impl Call {
         self.command.as_ref().map(|(_, (index, _))| *index)
     }
 
+    fn has_twice_a_limit(&self) -> bool {
+        self.measures.iter().any(|&(measure, limit)| measure >= 2 * limit)
+    }
+
+    /// Returns the last entry that neither a restart nor a member that counts may need.
+    fn possible(&self) -> u64 {
+        if self.has_twice_a_limit() { self.durable } else { self.durable.min(self.slowest) }
+    }
+
+    /// Formats the command, and the reasons for the right one.
     fn show(&self) -> String {
+        let [(length, _), (size, _)] = self.measures;
+        let members = match self.slowest {
+            _ if self.has_twice_a_limit() => {
+                "has reached twice a limit, so slow members do not count".into()
+            }
+            0 => "is below twice both limits, and n3 has not answered yet".into(),
+            slowest => {
+                format!("is below twice both limits, and the slowest member is at {slowest}")
+            }
+        };
+        let (index, term) = place(self.possible());
+        let right = if index > self.truncated {
+            format!("the last entry to remove is {index}@{term}")
+        } else {
+            "all entries must stay".into()
+        };
+        let command = self.show_command();
+        format!(
+            "{command}; the log (length {length} up to `durable`, {size} bytes) {members}: {right}"
+        )
+    }
+
+    fn show_command(&self) -> String {
         let Some((header, (index, term))) = &self.command else { return "no command".into() };
         let (peer, epoch) =
             (header.peer.unwrap_or_default(), header.region_epoch.unwrap_or_default());
@@ -59,9 +93,9 @@ const CHECKS: [Check<Call>; 5] = [
         "No member needs a snapshot because of it, unless the log has reached twice one of the \
          `limits`",
         |call| {
-            // The slowest member may need a snapshot already. But a peer sees no other member's
-            // progress, so it cannot know that the second slowest has these entries.
-            (!call.has_twice_a_limit).then_some(call.index()? <= call.slowest)
+            // If n3 is known to need a snapshot already, it loses nothing, and n2 has all entries.
+            let needs_snapshot = (1..call.truncated).contains(&call.slowest);
+            (!call.has_twice_a_limit() && !needs_snapshot).then_some(call.index()? <= call.slowest)
         },
     ),
     Check::new(
@@ -69,8 +103,7 @@ const CHECKS: [Check<Call>; 5] = [
         "Returns the command that removes as many entries as possible from a long log, or `None` \
          if all must stay.",
         |call| {
-            let needed_after = if call.has_twice_a_limit { LAST } else { call.slowest };
-            let possible = call.durable.min(needed_after);
+            let possible = call.possible();
             Some(match call.index() {
                 Some(index) => index >= possible && index > call.truncated,
                 None => possible <= call.truncated,
@@ -152,8 +185,8 @@ fn try_limits(
                     let header = RaftRequestHeader::decode(&header[..]).unwrap_or_default();
                     (header, (compact.compact_index, compact.compact_term))
                 });
-                let has_twice_a_limit = length >= 2 * entries || size >= 2 * bytes;
-                let call = Call { truncated, slowest, durable, has_twice_a_limit, command };
+                let measures = [(length, entries), (size, bytes)];
+                let call = Call { truncated, slowest, durable, measures, command };
                 checks.judge(&call, || call.show())?;
             }
         }
