@@ -43,7 +43,8 @@ impl SnapSource {
     /// are built and sent. The label is an `eraftpb::Snapshot`:
     ///
     /// - Its `SnapshotMetadata` has the members, and the index and term of the last applied entry.
-    ///   Each apply stores that term as `commit_term`.
+    ///   Each apply stores that term as `commit_term`. Each member keeps its role (`conf_state`),
+    ///   or a learner that installs the snapshot would become a voter.
     /// - Its data is an encoded `RaftSnapshotData` with the region, the [`VERSION`], and the total
     ///   size of all bodies as `file_size`.
     /// - The `SnapshotMeta` in that data has one `SnapshotCfFile` for each of [`DATA_CFS`], in this

@@ -2,10 +2,13 @@
 
 use proto::metapb::Region;
 use proto::raft_cmdpb::{AdminRequest, AdminResponse};
+use proto::raft_serverpb::PeerState;
 use raftkv::Refusal;
 use raftkv::apply::{AdminExec, AdminScope, CompactLog, Compacted};
+use raftkv::peer_storage::put_region;
 
-/// [`CompactLog`], and a split that only shortens the region and raises its version.
+/// [`CompactLog`], a split that only shortens the region and raises its version, and a command that
+/// only adds a peer to the stored region.
 pub struct WithSplit;
 
 impl AdminExec for WithSplit {
@@ -20,6 +23,12 @@ impl AdminExec for WithSplit {
         scope: &mut AdminScope<'_>,
         request: &AdminRequest,
     ) -> Result<(AdminResponse, Option<Compacted>), Refusal> {
+        if let Some(change) = &request.change_peer {
+            scope.region.peers.extend(change.peer);
+            scope.region.region_epoch.get_or_insert_default().conf_ver += 1;
+            put_region(scope.batch, scope.region, PeerState::Normal);
+            return Ok((AdminResponse::default(), None));
+        }
         let Some(split) = request.splits.as_ref().and_then(|splits| splits.requests.first()) else {
             return CompactLog.execute(scope, request);
         };

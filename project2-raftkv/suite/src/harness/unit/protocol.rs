@@ -192,7 +192,7 @@ pub enum Input {
     /// `Peer::on_persisted`
     Persisted(u64),
     /// `Apply::apply`, and the commit of its batch. Besides `CompactLog`, there is a split, which
-    /// only shortens the region and raises its version.
+    /// only shortens the region and raises its version, and a command that adds a peer.
     Apply(Vec<Entry>),
     /// `Peer::on_applied`: these entries (index, term) were applied.
     Applied(Vec<(u64, u64)>),

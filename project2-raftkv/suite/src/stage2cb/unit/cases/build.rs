@@ -1,7 +1,9 @@
-//! A snapshot depends on which column families have data, on the size of its parts, and on the
-//! apply state.
+//! A snapshot depends on which column families have data, on the size of its parts, on the apply
+//! state, and on the roles of the members.
 
-use proto::eraftpb::Snapshot;
+use proto::eraftpb::{ConfChangeType, Snapshot};
+use proto::metapb::{Peer, PeerRole};
+use proto::raft_cmdpb::{AdminCmdType, AdminRequest, ChangePeerRequest};
 use proto::raft_serverpb::RaftSnapshotData;
 use serde_bytes::ByteBuf;
 use sim::contract::{Check, Checks};
@@ -10,7 +12,7 @@ use sim::failure::Outcome;
 use crate::harness::cases::Place;
 use crate::harness::unit::bench::{Bench, INIT, Tester};
 use crate::harness::unit::describe::{apply_state, raft_state};
-use crate::harness::unit::messages::put_engine_keys;
+use crate::harness::unit::messages::{admin, put_engine_keys};
 use crate::harness::unit::protocol::{ApplyState, Dump, Entry, Input, Parts, show_pairs};
 use crate::stage2cb::unit::build::{label, pairs};
 
@@ -28,9 +30,22 @@ pub(super) fn fill((index, term): Place, families: &[&str], keys: &[&str], value
     put_engine_keys(index, term, &puts)
 }
 
+/// Returns an entry that adds a learner with this id.
+fn add_learner((index, term): Place, id: u64) -> Entry {
+    let peer = Peer { id, store_id: id, role: PeerRole::Learner.into() };
+    let change_type = ConfChangeType::AddLearnerNode.into();
+    let request = AdminRequest {
+        cmd_type: AdminCmdType::ChangePeer.into(),
+        change_peer: Some(ChangePeerRequest { change_type, peer: Some(peer) }),
+        ..Default::default()
+    };
+    admin(index, term, request)
+}
+
 /// One call of `build`, with the state of its peer.
 pub(super) struct Built {
-    members: u64,
+    voters: Vec<u64>,
+    learners: Vec<u64>,
     pub(super) peer: Dump,
     pub(super) snapshot: Snapshot,
     pub(super) data: RaftSnapshotData,
@@ -40,13 +55,23 @@ pub(super) struct Built {
 impl Built {
     pub(super) fn new(
         bench: &mut Bench<'_, '_>,
-        members: u64,
+        voters: u64,
+        learners: &[u64],
         part_bytes: usize,
     ) -> Outcome<Built> {
         let peer = bench.dump()?;
-        bench.begin_case(format!("peer 1 of {members}: {}", show_peer(&peer)));
+        let voters: Vec<u64> = (1..=voters).collect();
+        let state = show_peer(&peer);
+        bench.begin_case(format!("voters={voters:?} learners={learners:?}; peer 1 is {state}"));
         let (snapshot, data) = label(&bench.build(part_bytes)?)?;
-        Ok(Built { members, peer, snapshot, data, parts: bench.parts()? })
+        Ok(Built {
+            voters,
+            learners: learners.to_vec(),
+            peer,
+            snapshot,
+            data,
+            parts: bench.parts()?,
+        })
     }
 
     /// Returns the bodies of one column family together.
@@ -68,15 +93,17 @@ impl Built {
     fn show(&self) -> String {
         let metadata = self.snapshot.metadata.clone().unwrap_or_default();
         let files = self.data.meta.clone().unwrap_or_default().cf_files;
+        let members = metadata.conf_state.unwrap_or_default();
         let files: Vec<String> =
             files.iter().map(|file| format!("{}={}", file.cf, file.size)).collect();
         format!(
-            "the label has {}@{}, the voters {:?}, file_size={} and the sizes [{}]; the number \
-             of parts is {}, and they state {:?}; their bodies have {:?} bytes for each column \
-             family",
+            "the label has {}@{}, voters={:?} learners={:?}, file_size={} and the sizes [{}]; the \
+             number of parts is {}, and they state {:?}; their bodies have {:?} bytes for each \
+             column family",
             metadata.index,
             metadata.term,
-            metadata.conf_state.unwrap_or_default().voters,
+            members.voters,
+            members.learners,
             self.data.file_size,
             files.join(" "),
             self.parts.len(),
@@ -101,12 +128,13 @@ const CHECKS: [Check<Built>; 5] = [
     }),
     Check::new(
         "2CB.snap_build",
-        "Its `SnapshotMetadata` has the members, and the index and term of the last applied entry.",
+        "Its `SnapshotMetadata` has the members, and the index and term of the last applied entry. \
+         ... Each member keeps its role",
         |call| {
             let metadata = call.snapshot.metadata.clone().unwrap_or_default();
-            let mut voters = metadata.conf_state.unwrap_or_default().voters;
-            voters.sort_unstable();
-            let has_members = voters.into_iter().eq(1..=call.members);
+            let mut members = metadata.conf_state.unwrap_or_default();
+            members.voters.sort_unstable();
+            let has_members = members.voters == call.voters && members.learners == call.learners;
             Some(has_members && (metadata.index, metadata.term) == call.peer.apply?.commit)
         },
     ),
@@ -115,9 +143,10 @@ const CHECKS: [Check<Built>; 5] = [
         "Its data is an encoded `RaftSnapshotData` with the region, the `VERSION`, and the total \
          size of all bodies as `file_size`.",
         |call| {
-            let peers = call.data.region.as_ref().map(|region| region.peers.len() as u64);
+            let peers = call.data.region.as_ref().map(|region| region.peers.len());
+            let members = call.voters.len() + call.learners.len();
             let has_size = call.data.file_size == call.size();
-            Some(peers == Some(call.members) && call.data.version != 0 && has_size)
+            Some(peers == Some(members) && call.data.version != 0 && has_size)
         },
     ),
     Check::new(
@@ -144,11 +173,12 @@ const REFUSALS: [Check<bool>; 1] = [Check::new(
     |is_refused| Some(*is_refused),
 )];
 
-// graded: 2CB after 2CB.snap_build, chapter-2c.md#building-a-snapshot, since 0.1.18
+// graded: 2CB after 2CB.snap_build, chapter-2c.md#building-a-snapshot, since 0.1.19
 /// A snapshot and its label keep the contract, in every small case.
 ///
 /// The test goes through regions with data in none, some or all column families, in one part or in
-/// several. Their logs are truncated up to an older entry, or up to the applied one.
+/// several. Their logs are truncated up to an older entry, or up to the applied one. The last
+/// region has a learner.
 ///
 /// Hint: the label must describe exactly the bodies that `next_body` returns, even an empty one.
 fn every_small_snapshot_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
@@ -156,6 +186,7 @@ fn every_small_snapshot_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
     let mut refusals = Checks::new(&REFUSALS);
     let mut bench = Bench::new(run)?;
     let mut count = 0;
+    let mut last = INIT;
     // A region gains the column families one by one. These orders pass through all subsets.
     let orders: [(u64, &[&str]); 3] =
         [(3, &["default", "lock", "write"]), (1, &["lock", "write"]), (3, &["write", "default"])];
@@ -165,7 +196,7 @@ fn every_small_snapshot_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
         bench.done(Input::Create((1..=members).collect()))?;
         bench.open()?;
         for filled in 0..=families.len() {
-            let last = (INIT.0 + 1 + filled as u64, 6 + filled as u64);
+            last = (INIT.0 + 1 + filled as u64, 6 + filled as u64);
             bench.apply(vec![fill(last, &families[..filled], &["pa", "ra", "rb", "xa"], "1")])?;
             bench.done(Input::PutApplying)?;
             bench.begin_case(format!(
@@ -180,12 +211,16 @@ fn every_small_snapshot_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
                 bench.done(Input::PutApplyState(state))?;
                 for part_bytes in [1 << 20, 20, 1] {
                     count += 1;
-                    let call = Built::new(&mut bench, members, part_bytes)?;
+                    let call = Built::new(&mut bench, members, &[], part_bytes)?;
                     checks.judge(&call, || call.show())?;
                 }
             }
         }
     }
+    bench.apply(vec![add_learner((last.0 + 1, last.1), 4)])?;
+    count += 1;
+    let call = Built::new(&mut bench, 3, &[4], 1 << 20)?;
+    checks.judge(&call, || call.show())?;
     refusals.finish(count)?;
     checks.finish(count)
 }

@@ -198,7 +198,7 @@ fn every_small_installation_keeps_the_contract(run: &mut Tester<'_>) -> Outcome 
         bench.apply(vec![fill((index, 6), families, &["rc", "xd"], "new")])?;
         let state = ApplyState { applied: SNAPSHOT.0, truncated: INIT, commit: SNAPSHOT };
         bench.done(Input::PutApplyState(state))?;
-        snapshots.push(Built::new(&mut bench, 3, 1 << 20)?);
+        snapshots.push(Built::new(&mut bench, 3, &[], 1 << 20)?);
     }
     // This receiver has installed a snapshot before, so it has an old copy of the raft state.
     bench.reopen(empty.clone())?;
