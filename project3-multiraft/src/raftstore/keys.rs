@@ -50,11 +50,13 @@ pub fn is_boundary(position: &[u8]) -> bool {
 }
 
 /// Returns the boundary for an engine key. A transactional key begins with its encoding, and a
-/// timestamp may follow.
+/// timestamp may follow. So its boundary lies *before* the key, and a split there gives the key to
+/// the right part.
 ///
-/// For a raw key, the boundary is the encoding of its first eight bytes. So keys that cannot be
-/// separated have the same boundary. If each had its own, a large region of such keys would split
-/// off an empty region after every measurement.
+/// A raw key's boundary lies *after* the key, and a split there gives the key to the left part. It
+/// is the encoding of the key's first eight bytes, so keys that cannot be separated have the same
+/// boundary. If each had its own, a large region of such keys would split off an empty region after
+/// every measurement.
 pub fn boundary_of(engine_key: &[u8]) -> Option<Vec<u8>> {
     let (letter, position) = engine_key.split_first()?;
     if *letter == RAW_PREFIX {

@@ -11,6 +11,7 @@ use raftkv_suite::harness::call_log::list;
 use sim::cluster::protocol::Cluster;
 use sim::failure::Outcome;
 use sim::harness::Run;
+use sim::history::boundary as show_boundary;
 
 use crate::harness::store::cases::{
     Call, Case, Check, Checks, SharedStore, Slot, check_all, slots,
@@ -64,6 +65,10 @@ impl Pair {
 
     fn weight(&self) -> usize {
         self.key.len() + self.value
+    }
+
+    fn is_before(&self, cut: &[u8]) -> bool {
+        &self.key[1..] < cut
     }
 
     fn show(&self) -> String {
@@ -123,7 +128,7 @@ impl Data {
 fn imbalance(pairs: &[Pair], cut: &[u8]) -> isize {
     let signed = |pair: &Pair| {
         let weight = pair.weight().cast_signed();
-        if &pair.key[1..] < cut { weight } else { -weight }
+        if pair.is_before(cut) { weight } else { -weight }
     };
     pairs.iter().map(signed).sum()
 }
@@ -134,6 +139,18 @@ fn is_near_middle(pairs: &[Pair], cut: &[u8], boundaries: &[Vec<u8>]) -> bool {
     let own = imbalance(pairs, cut);
     let mut others = boundaries.iter().map(|boundary| imbalance(pairs, boundary));
     !others.any(|other| other.signum() == own.signum() && other.abs() < own.abs())
+}
+
+/// Formats the bytes on each side of a cut.
+fn show_parts(pairs: &[Pair], cut: &[u8]) -> String {
+    let [left, right] = [true, false].map(|is_left| {
+        let part = pairs.iter().filter(|pair| pair.is_before(cut) == is_left);
+        match part.map(Pair::weight).sum::<usize>() {
+            0 => "no bytes".into(),
+            bytes => format!("{bytes} bytes"),
+        }
+    });
+    format!("the left part {left}, and the right part {right}")
 }
 
 impl Case for Data {
@@ -173,6 +190,35 @@ impl Case for Data {
         store.settle()?;
         store.forget_effects();
         store.judge_all(checks, group, ())
+    }
+
+    fn remarks(call: &Call<Self>) -> Vec<String> {
+        let (case, slot) = (call.case, call.slot);
+        let pairs = case.all(slot);
+        let mut remarks = vec![match cut(call) {
+            Some(cut) => {
+                format!("the split at {} gave {}", show_boundary(cut), show_parts(&pairs, cut))
+            }
+            None => "the region was not split. That happens if `middle` returns `None`, the \
+                     region's start or end, or a key that is not a boundary"
+                .into(),
+        }];
+        if let Some(cut) = cut(call).filter(|_| case.lighter.is_some()) {
+            let parts = show_parts(&case.heaviest(slot), cut);
+            remarks.push(format!("of the heaviest span alone, it gave {parts}"));
+        }
+        let boundaries = case.boundaries(slot);
+        if let Some(best) = boundaries.iter().min_by_key(|cut| imbalance(&pairs, cut).abs()) {
+            let parts = show_parts(&pairs, best);
+            remarks.push(format!("a split at {} would give {parts}", show_boundary(best)));
+        }
+        let side = if case.span.is_raw {
+            "the boundary of a raw key lies just after that key"
+        } else {
+            "the boundary of a transactional key lies just before that key"
+        };
+        remarks.push(side.into());
+        remarks
     }
 }
 

@@ -8,7 +8,8 @@
 //!
 //! If a group fails, [`check_all`] halves it until one case is left. That case runs alone in the
 //! first slot, whose regions are r7 and r8, and the failure shows all its calls. A group lists its
-//! simplest cases first.
+//! simplest cases first. Each run of a group counts as one small case for `replay`, so the last one
+//! is the case of the failure.
 
 mod slot;
 mod snapshot;
@@ -19,6 +20,7 @@ use proto::metapb::Region;
 use proto::pdpb::RegionHeartbeatRequest;
 use proto::raft_serverpb::RaftMessage;
 use sim::cluster::protocol::{Cluster, RegionView};
+use sim::contract::begin_small_case;
 use sim::failure::{Failure, Outcome};
 use sim::harness::Run;
 
@@ -46,6 +48,11 @@ pub(crate) trait Case: Copy {
 
     /// Runs a group, and has its calls judged. Each part of a group must be a valid group, too.
     fn play(group: &[Self], store: &mut SharedStore, checks: &mut Checks<Self>) -> Outcome;
+
+    /// Returns further lines for the failure of a call whose result does not show what is wrong.
+    fn remarks(_call: &Call<Self>) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// A call of a case, with its results in the case's slot.
@@ -120,6 +127,7 @@ fn play<C: Case>(
     group: &[C],
     story: Option<&mut Vec<String>>,
 ) -> Outcome {
+    begin_small_case();
     C::play(group, &mut SharedStore::start(run, &C::regions(group), story)?, checks)
 }
 

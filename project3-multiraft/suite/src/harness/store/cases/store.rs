@@ -293,7 +293,12 @@ impl<'w, 'a> SharedStore<'w, 'a> {
     ) -> Outcome {
         let call = Call { case, slot, moment, seen: self.seen(slot) };
         let outcome = checks.judge(&call, || describe::peers(&call.seen.peers));
-        outcome.inspect_err(|_| self.note_effects(&call.seen))
+        outcome.inspect_err(|_| {
+            self.note_effects(&call.seen);
+            for remark in C::remarks(&call) {
+                self.note("note:", &|| remark.clone());
+            }
+        })
     }
 
     /// Applies the checks to each case of a group.
