@@ -169,6 +169,7 @@ pub fn with_change(region: &Region, change: &ChangePeerRequest) -> Result<Region
 /// # Errors
 /// `KeyNotInRegion` ([`region::position_not_in_region`]) for a key that is not strictly between the
 /// region's start and end, because the client then needs a new map. Otherwise [`Refusal::Invalid`].
+/// Either error is right if the keys do not ascend, or if the split has faults of both kinds.
 pub fn check_split(region: &Region, splits: &BatchSplitRequest) -> Result<(), Refusal> {
     // BEGIN SOLUTION 3B.split_check
     let refuse = |why: String| Err(Refusal::Invalid(why));

@@ -16,7 +16,9 @@ use crate::harness::store::script::{
     CHILD, LEADER, ME, PARENT, at_conf_ver, change, header, heartbeat, parent, parent_of,
     parent_with_learner, raft, right_half, split, tombstone, vote_request, voter,
 };
-use crate::harness::store::test_cluster::{CommandOutcome, put_command, split_command};
+use crate::harness::store::test_cluster::{
+    CommandOutcome, change_command, put_command, split_command,
+};
 
 holes::graded_tests!(Cluster);
 
@@ -86,7 +88,8 @@ fn a_peer_continues_with_the_region_of_its_snapshot(run: &mut Run<'_, Cluster>) 
         bench.receive(snapshot)?;
         let fact = format!("peer 12 had {had}, and got a snapshot in which r7 starts at k");
         bench.expect_range(PARENT, [b"k", b""], "a snapshot was not installed", &fact)?;
-        bench.apply(&[change(3, AddLearnerNode, learner(14, 4))])?;
+        let current = header(&right_half(parent()));
+        bench.apply(&[change_command(current, AddLearnerNode, learner(14, 4))])?;
         let what = "a region is wrong after a snapshot and the next entry";
         let fact = format!("{fact}; the next entry added learner 14");
         bench.expect_range(PARENT, [b"k", b""], what, &fact)?;

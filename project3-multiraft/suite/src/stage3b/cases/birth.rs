@@ -71,6 +71,15 @@ enum Moment {
     NeighbourAddressed,
 }
 
+impl Start {
+    /// Returns true if the region can have this range next. A region never grows.
+    fn can_shrink_to(self, [start, end]: Keys) -> bool {
+        let Start::Uninitialized([old_start, old_end]) = self else { return true };
+        let ends_inside = old_end.is_empty() || (!end.is_empty() && end <= old_end);
+        old_start <= start && ends_inside
+    }
+}
+
 impl Kind {
     fn asks_for_vote(self) -> bool {
         matches!(self, Kind::Vote | Kind::LatePreVote)
@@ -245,10 +254,10 @@ const CREATING: [Check<Arrival>; 9] = [
             let has_asked = |id: &u64| {
                 call.seen.sent.iter().any(|sent| sent.region_id == *id && sent.extra_msg.is_some())
             };
-            // Only the first slot sees the regions with data. Asking once in a tick is enough.
+            // Only the first slot sees the regions with data. Heartbeats keep coming, so no other
+            // message needs to raise the suspicion.
             let kind = kind_with_receiver(call).filter(|_| call.slot == Slot::FIRST)?;
-            let is_due = kind == call.case.kind && !kind.asks_for_vote();
-            is_due.then(|| call.case.in_the_way().iter().all(has_asked))
+            (kind == Kind::Heartbeat).then(|| call.case.in_the_way().iter().all(has_asked))
         },
     ),
     Check::new(
@@ -266,7 +275,7 @@ fn arrivals(base: Arrival, starts: &[Start], ranges: &[Keys]) -> Vec<Arrival> {
     let mut cases = Vec::new();
     for &start in starts {
         let case = Arrival { start, ..base };
-        for &range in ranges {
+        for &range in ranges.iter().filter(|&&range| start.can_shrink_to(range)) {
             cases.extend([Kind::Heartbeat, Kind::Vote].map(|kind| Arrival { kind, range, ..case }));
             if start != Start::Absent {
                 cases.push(Arrival { kind: Kind::LatePreVote, range, ..case });
@@ -282,7 +291,7 @@ fn arrivals(base: Arrival, starts: &[Start], ranges: &[Keys]) -> Vec<Arrival> {
     cases
 }
 
-// graded: 3B after 3B.birth, chapter-3b.md#room, since 0.1.18
+// graded: 3B after 3B.birth, chapter-3b.md#room, since 0.1.19
 /// A store keeps the contracts of `maybe_born` and `has_room` in every small case.
 ///
 /// Each kind of message names ranges beside, inside and around the store's other regions. Its
@@ -301,16 +310,15 @@ fn every_small_first_message_keeps_the_contract(run: &mut Run<'_, Cluster>) -> O
         to: ME,
     };
     let blocked = Start::Uninitialized(ALL_KEYS);
-    let starts = [Start::Absent, blocked, Start::Uninitialized(["g", "p"])];
+    let starts =
+        [Start::Absent, blocked, Start::Uninitialized(["g", "p"]), Start::Uninitialized(["", "p"])];
     let mut groups = Vec::new();
     for taken in [&[][..], &[["", "g"]], &[["p", ""]], TWO] {
         groups.push(arrivals(Arrival { taken, ..base }, &starts, &RANGES));
     }
     groups.push(arrivals(base, &[Start::Restarted], &RANGES));
     // Alone on its store, a case shows which regions its own message has suspected.
-    for kind in [Kind::Heartbeat, Kind::Append] {
-        groups.push(vec![Arrival { start: blocked, kind, range: ALL_KEYS, ..base }]);
-    }
+    groups.push(vec![Arrival { start: blocked, range: ALL_KEYS, ..base }]);
     let crowded = |from| Arrival { has_crowd: true, from, ..base };
     let of = |from| arrivals(crowded(from), &starts, &[["g", "p"], ALL_KEYS]);
     groups.push([of(LEADER), of(OTHER)].concat());

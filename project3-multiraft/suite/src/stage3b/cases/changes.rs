@@ -187,7 +187,9 @@ fn every_small_change_in_the_log_keeps_the_contract(run: &mut Run<'_, Cluster>) 
                 if case.is_valid() && peer.role() == PeerRole::Voter {
                     let others = [epoch(2, 9), epoch(4, 9), epoch(2, 8)];
                     group.extend(others.map(|epoch| Change { epoch, ..case }));
-                    group.extend((!removes_me).then_some(Change { has_next: true, ..case }));
+                    // A leader that has removed itself commits no further change.
+                    let can_continue = !removes_me && peer != LEADER;
+                    group.extend(can_continue.then_some(Change { has_next: true, ..case }));
                 }
             }
         }

@@ -285,7 +285,10 @@ const ADMITTING: [Check<Arrival>; 11] = [
 ];
 
 /// Returns the senders with their epochs. The first four also address other peers than the store's.
-fn senders() -> [(Peer, RegionEpoch); 14] {
+///
+/// No stranger has the store's own `conf_ver`. It would have applied its removal, so it does no
+/// harm whether or not the store turns it away.
+fn senders() -> [(Peer, RegionEpoch); 13] {
     [
         (LEADER, epoch(3, 9)),
         (LEADER, epoch(4, 9)),
@@ -297,7 +300,6 @@ fn senders() -> [(Peer, RegionEpoch); 14] {
         // A member that has no data yet.
         (LEARNER, epoch(0, 0)),
         (STRANGER, epoch(2, 8)),
-        (STRANGER, epoch(3, 9)),
         (STRANGER, epoch(4, 10)),
         // The peers before and after a member, on that member's store.
         (voter(10, OTHER.store_id), epoch(2, 9)),

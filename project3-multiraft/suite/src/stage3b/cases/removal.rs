@@ -154,6 +154,10 @@ impl Removal {
     /// Returns true if the jobs have made the tombstone durable, then the log's removal, and have
     /// then removed the data.
     fn is_in_order(self, jobs: &[FinishedJob]) -> bool {
+        // A peer without data has no entries, and its term and vote may stay behind.
+        if self.state == State::Uninitialized {
+            return jobs.iter().any(|job| job.lane == Lane::Apply && job.has_synced);
+        }
         (0..jobs.len()).any(|at| {
             let mut commits = jobs[..at].iter().filter(|job| job.lane == Lane::Apply);
             // The commit of the entry has a tombstone already.
@@ -163,7 +167,7 @@ impl Removal {
             };
             let clears_log = jobs[at].lane == Lane::LogWrite && jobs[at].has_synced;
             let removes_data = jobs[at..].iter().any(|job| job.lane == Lane::Region);
-            has_tombstone && clears_log && (removes_data || self.state == State::Uninitialized)
+            has_tombstone && clears_log && removes_data
         })
     }
 }
@@ -177,6 +181,8 @@ pub(super) enum Moment {
     Asked,
     /// A heartbeat for the next peer has arrived.
     Replaced,
+    /// The next peer was removed, too, and has then been asked for its vote.
+    RemovedAgain,
 }
 
 impl Case for Removal {
@@ -218,8 +224,27 @@ impl Case for Removal {
             store.send(&heartbeat(&case.later(slot), LEADER, SUCCESSOR));
         }
         store.settle()?;
-        store.judge_all(checks, group, Moment::Replaced)
+        store.judge_all(checks, group, Moment::Replaced)?;
+        remove_successors(group, store, checks)
     }
+}
+
+/// Removes the next peers, whose regions have a tombstone already.
+fn remove_successors(
+    group: &[Removal],
+    store: &mut SharedStore,
+    checks: &mut Checks<Removal>,
+) -> Outcome {
+    for (slot, case) in slots(group) {
+        store.send(&tombstone(&changed(&case.later(slot), RemoveNode, SUCCESSOR), SUCCESSOR));
+    }
+    store.settle()?;
+    store.forget_effects();
+    for (slot, case) in slots(group) {
+        store.send(&vote_request(&case.later(slot), OTHER, SUCCESSOR));
+    }
+    store.settle()?;
+    store.judge_all(checks, group, Moment::RemovedAgain)
 }
 
 fn ask_as_stranger(
@@ -276,7 +301,12 @@ const DESTROYING: [Check<Removal>; 9] = [
         },
     ),
     Check::new("3B.destroy", "this peer id never votes again", |call| {
-        (call.moment == Moment::Asked).then(|| call.peer(PARENT).is_none_or(|p| p.peer != ME.id))
+        let destroyed = match call.moment {
+            Moment::Asked => ME,
+            Moment::RemovedAgain => SUCCESSOR,
+            _ => return None,
+        };
+        Some(call.peer(PARENT).is_none_or(|peer| peer.peer != destroyed.id))
     }),
     Check::new("3B.destroy", "Its tombstone is the region that `remembered` returns.", |call| {
         // Only a tombstone that knows the members answers. A postponed removal forgets its message.
@@ -291,8 +321,10 @@ const DESTROYING: [Check<Removal>; 9] = [
     Check::new("3B.destroy", "Its log and its data are removed durably.", |call| {
         let is_new = call.peer(PARENT).is_some_and(|peer| peer.peer == SUCCESSOR.id);
         let has_no_vote = call.peer(PARENT).is_some_and(|peer| peer.vote == 0);
-        // A vote request for the new peer may have got its vote.
-        let may_have_voted = call.case.cause == Cause::VoteForSuccessor;
+        // A vote request for the new peer may have got its vote, and the vote of a peer without
+        // data may stay behind.
+        let may_have_voted =
+            call.case.cause == Cause::VoteForSuccessor || call.case.state == State::Uninitialized;
         (call.moment == Moment::Replaced).then_some(is_new && (has_no_vote || may_have_voted))
     }),
 ];
@@ -341,13 +373,13 @@ const OVERTAKING: [Check<Overtaken>; 1] =
         call.moment.then(|| !call.has_voted())
     })];
 
-// graded: 3B after 3B.restart, chapter-3b.md#removal, since 0.1.18
+// graded: 3B after 3B.restart, chapter-3b.md#removal, since 0.1.19
 /// A store keeps the contract of `destroy` in every small case.
 ///
 /// A peer in each state applies its removal, is told of it, or is replaced. A synced commit, a
 /// synced write of the log and a job of the region worker must follow, in this order. Then the
-/// tombstone gets a message, also after a restart, and so does the next peer. That peer may also be
-/// asked for its vote at each point of the removal.
+/// tombstone gets a message, also after a restart, and so does the next peer, which is then removed
+/// as well. That peer may also be asked for its vote at each point of the removal.
 ///
 /// Hint: the failure names the sentence. Does your code skip a step for this kind of peer?
 fn every_small_removal_keeps_the_contract(run: &mut Run<'_, Cluster>) -> Outcome {

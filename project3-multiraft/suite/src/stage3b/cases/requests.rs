@@ -119,6 +119,14 @@ impl Request {
         }
     }
 
+    /// Returns true if `EpochNotMatch` is a right answer. Any admin command may get it for another
+    /// `conf_ver`.
+    fn may_mismatch(self) -> bool {
+        let is_admin = !matches!(self.command, Command::Put | Command::PutOutside);
+        let has_other_members = matches!(self.epoch, Epoch::OldMembers | Epoch::NewerMembers);
+        self.has_wrong_epoch() || (is_admin && has_other_members)
+    }
+
     fn fails_a_check(self) -> bool {
         let is_misaddressed = matches!(self.address, Address::OtherPeer | Address::OldTerm);
         let is_outside = self.command == Command::PutOutside;
@@ -141,7 +149,7 @@ impl Request {
         (error.not_leader.is_some() && !self.leads)
             || (error.mismatch_peer_id.is_some() && self.address == Address::OtherPeer)
             || (error.stale_command.is_some() && self.address == Address::OldTerm)
-            || (error.epoch_not_match.is_some() && self.has_wrong_epoch())
+            || (error.epoch_not_match.is_some() && self.may_mismatch())
             || (error.key_not_in_region.is_some() && self.command == Command::PutOutside)
     }
 }
@@ -205,7 +213,10 @@ const PROPOSING: [Check<Request>; 5] = [
     Check::new(
         "3B.propose",
         "Proposes a write or an admin command to the peer of its region.",
-        |call| call.case.is_acceptable().then(|| is_served(call)),
+        |call| {
+            let is_excused = call.case.may_mismatch() && is_refused(call);
+            call.case.is_acceptable().then(|| is_served(call) || is_excused)
+        },
     ),
     Check::new(
         "3B.propose",

@@ -146,12 +146,11 @@ const CHECKING: [Check<Split>; 6] = [
         "3B.split_check",
         "`KeyNotInRegion` ... for a key that is not strictly between the region's start and end",
         |call| {
-            // If another request has another fault, either error is right.
+            // With a second fault, either error is right. The empty key is not a boundary.
             let case = call.case;
-            let inside: Vec<&str> = case.keys().filter(|key| case.is_inside(key)).collect();
-            let has_outside = inside.len() < case.keys().count();
-            let has_other_fault = !inside.is_sorted_by(|earlier, later| earlier < later)
-                || (case.flaw.is_some() && case.keys().count() > 1);
+            let has_outside = case.keys().any(|key| !case.is_inside(key));
+            let has_other_fault =
+                !case.is_ascending() || case.flaw.is_some() || case.keys().any(str::is_empty);
             let CommandOutcome::Region(error) = &call.seen.answers[0] else {
                 return (has_outside && !has_other_fault).then_some(false);
             };
