@@ -45,9 +45,7 @@ impl Ids {
         // A restart begins at the saved bound, so the id that equals it already needs a new one.
         if self.last >= self.bound {
             self.bound = self.last + ID_STEP;
-            // `save` holds the answer back until the bound is on the disk. After a restart, the
-            // stores' reports and `leave_gap` are only a second guard: an id that no store reports
-            // would repeat if it lay beyond the gap.
+            // `save` holds the answer back until the bound is on the disk.
             outbox.save(saved::ID_BOUND.to_vec(), saved::number(self.bound));
         }
         self.last
