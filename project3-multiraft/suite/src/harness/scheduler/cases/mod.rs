@@ -18,7 +18,7 @@ mod scene;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
-use sim::contract::Checks;
+use sim::contract::{Checks, begin_small_case};
 use sim::failure::{Failure, Outcome};
 
 pub(crate) use decision::Decision;
@@ -80,8 +80,8 @@ impl Choices {
 /// The rows with the fewest unusual values come first.
 fn rows(sizes: &[usize]) -> Vec<Row> {
     let needed = sizes.iter().copied().max().unwrap_or(0).max(sizes.len());
-    let prime = [7, 11].into_iter().find(|&prime| prime >= needed);
-    let prime: usize = prime.expect("a family has at most 11 dimensions of 11 values");
+    let prime = [7, 11, 13].into_iter().find(|&prime| prime >= needed);
+    let prime: usize = prime.expect("a family has at most 13 dimensions of 13 values");
     let product: usize = sizes.iter().product();
     let is_whole = product <= prime.pow(3);
     let row = |number: usize| -> Row {
@@ -103,7 +103,7 @@ fn rows(sizes: &[usize]) -> Vec<Row> {
 }
 
 /// Replaces the values of a failing row by plainer ones, as long as it still fails. Returns the
-/// last failure.
+/// failure of the plainest row, which is also the last one that has run.
 fn simplify(
     mut row: Row,
     mut failure: Failure,
@@ -117,7 +117,10 @@ fn simplify(
             plainer[at] = to;
             attempt(&plainer).err().map(|failure| (plainer, failure))
         });
-        let Some(found) = found else { break };
+        let Some(found) = found else {
+            // A replay shows the output of the last case, and the debugger stops there.
+            return attempt(&row).err().unwrap_or(failure);
+        };
         (row, failure) = found;
     }
     failure
@@ -143,6 +146,7 @@ pub(crate) fn check_all<C: Case>(
             if choices.is_skipped {
                 return Ok(());
             }
+            begin_small_case();
             cases += 1;
             let result = case.run(&mut pd).inspect_err(|_| failing = case.describe())?;
             let call = (case, result);
