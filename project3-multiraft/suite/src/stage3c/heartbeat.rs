@@ -91,13 +91,13 @@ fn a_larger_version_replaces(run: &mut World) -> Outcome {
 }
 
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
-/// A smaller version is refused, whatever the conf_ver.
+/// A report with a smaller version is refused.
 ///
 /// The report's range is out of date.
 fn a_smaller_version_is_refused(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;
-    for conf_ver in [4, 5, 9] {
+    for conf_ver in [4, 5] {
         pd.stale_beat(&eight().at(2, conf_ver), "r8 at 3:5")?;
         expect_known(&mut pd, &eight())?;
     }
@@ -105,7 +105,7 @@ fn a_smaller_version_is_refused(run: &mut World) -> Outcome {
 }
 
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
-/// A smaller conf_ver is refused, whatever the version.
+/// A report with a smaller conf_ver is refused.
 ///
 /// The report's peers are out of date. A deposed leader would bring removed peers back.
 ///
@@ -113,11 +113,8 @@ fn a_smaller_version_is_refused(run: &mut World) -> Outcome {
 fn a_smaller_conf_ver_is_refused(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;
-    for version in [3, 4] {
-        pd.stale_beat(&eight().on(&[1, 4, 5]).at(version, 4), "r8 at 3:5")?;
-        expect_known(&mut pd, &eight())?;
-    }
-    Ok(())
+    pd.stale_beat(&eight().on(&[1, 4, 5]).at(3, 4), "r8 at 3:5")?;
+    expect_known(&mut pd, &eight())
 }
 
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
@@ -137,12 +134,13 @@ fn both_counters_may_grow_at_once(run: &mut World) -> Outcome {
 fn leader_size_and_pending_peers_change_without_the_epoch(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;
+    let elected = |store, term| Shape { term, ..eight().led_from(store) };
     let news = [
-        eight().led_from(2),
-        eight().led_from(2).pending_on(3),
-        eight().led_from(2),
-        Shape { down: vec![1], ..eight().led_from(3) },
-        eight().of(96),
+        elected(2, 6),
+        elected(2, 6).pending_on(3),
+        elected(2, 6),
+        Shape { down: vec![1], ..elected(3, 7) },
+        elected(1, 8).of(96),
     ];
     for shape in news {
         pd.beat(&shape)?;
@@ -225,21 +223,17 @@ fn overlapping_regions_are_replaced(run: &mut World) -> Outcome {
 }
 
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.17
-/// A report replaces a region that it overlaps, even if that one has the same version.
+/// An accepted report replaces a region that it overlaps, even if that one has the same version.
 ///
-/// Hint: only a *smaller* version makes a report stale.
+/// No real cluster has two such regions, so the report may also be refused.
+///
+/// Hint: a report changes the map exactly if it is accepted.
 fn an_overlapping_region_with_the_same_version_is_replaced(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
     pd.beat(&eight())?;
     let equal = Shape::new(9, "c", "e").on(&[1, 2, 3]).at(3, 5);
-    if let Some(error) = pd.beats(vec![equal.beat()])?.pop().flatten() {
-        return Err(Failure::broke(
-            "a report is refused, although it overlaps only a region with the same version",
-            format!("known: {}", eight()),
-            format!("refused: {equal} ({})", error.message),
-        ));
-    }
-    expect_known(&mut pd, &equal)
+    let is_refused = pd.beats(vec![equal.beat()])?.pop().flatten().is_some();
+    expect_known(&mut pd, &if is_refused { eight() } else { equal })
 }
 
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports
@@ -251,12 +245,12 @@ fn an_overlapping_region_with_the_same_version_is_replaced(run: &mut World) -> O
 /// Hint: check all overlapping regions before you change anything.
 fn an_older_overlapping_region_is_refused(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
-    let (new, old) = (eight().at(6, 1), Shape::new(9, "f", "h").on(&[1]).at(2, 1));
+    let (new, old) = (eight().at(6, 1), Shape::new(9, "f", "h").on(&[1]).at(3, 1));
     pd.beat(&old)?;
     pd.beat(&new)?;
     pd.stale_beat(&Shape::new(11, "d", "g").on(&[2, 3]).at(5, 9), "r8 [\"c\", \"f\") at 6:1")?;
     // Now the older region comes before the newer one in key order.
-    let before = Shape::new(7, "b", "c").on(&[1]).at(2, 1);
+    let before = Shape::new(7, "b", "c").on(&[1]).at(3, 1);
     pd.beat(&before)?;
     pd.stale_beat(&Shape::new(11, "b", "d").on(&[2, 3]).at(5, 9), "r8 [\"c\", \"f\") at 6:1")?;
     for shape in [new, old, before] {

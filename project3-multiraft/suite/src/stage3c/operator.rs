@@ -421,7 +421,7 @@ fn a_region_has_one_operator(run: &mut World) -> Outcome {
     let mut pd = started(run, Settings::default())?;
     expect_taken(&mut pd, vec![Change::Transfer(2)])?;
     expect_refused(&mut pd, vec![Change::Move(1, 4)], "region 8 already has an operator")?;
-    pd.beat(&eight().led_from(2))?;
+    pd.beat(&Shape { term: 6, ..eight().led_from(2) })?;
     expect_taken(&mut pd, vec![Change::Move(1, 4)])
 }
 

@@ -97,14 +97,14 @@ fn a_region_gives_up_its_old_start_key(run: &mut World) -> Outcome {
 }
 
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
-/// The `conf_ver` and the term of another region never make a report stale.
+/// The term of another region never makes a report stale.
 ///
-/// Each region counts them on its own.
+/// Each region holds its own elections, so a new one may have a lower term than the one that split.
 ///
-/// Hint: `is_older` compares two epochs of the *same* region.
+/// Hint: compare terms only between two reports of the *same* region.
 fn overlapping_regions_are_compared_by_version_only(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
-    let newer = Shape { term: 2, ..Shape::new(9, "c", "e").on(&[2]).at(4, 1) };
+    let newer = Shape { term: 2, ..Shape::new(9, "c", "e").on(&[2]).at(4, 5) };
     let what = "a report is refused, although it overlaps only a region with a smaller version";
     expect_accepted(&mut pd, &newer, true, what, &format!("known: {} in term 5", eight()))
 }
@@ -125,14 +125,14 @@ fn a_larger_version_wins_over_a_higher_term(run: &mut World) -> Outcome {
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4
 /// The report of a known region is refused if it overlaps another region with a larger version.
 ///
-/// Hint: the check of the region's own epoch does not replace the check of its range.
+/// Hint: such a report is from before a split, so the region's own version has risen, too.
 fn a_known_region_is_checked_for_overlaps_too(run: &mut World) -> Outcome {
     let mut pd = opened(run)?;
-    let neighbour = Shape::new(9, "f", "h").on(&[2]).at(6, 5);
+    let neighbour = Shape::new(9, "c", "e").on(&[2]).at(4, 5);
     pd.beat(&neighbour)?;
-    let late = Shape::new(8, "c", "h").on(&[2]).at(4, 5);
+    pd.beat(&Shape::new(8, "e", "f").on(&[2]).at(4, 5))?;
     let what = "a report is accepted, although it overlaps a region with a larger version";
-    expect_accepted(&mut pd, &late, false, what, &format!("known: {neighbour}"))
+    expect_accepted(&mut pd, &eight(), false, what, &format!("known: {neighbour}"))
 }
 
 // graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.4

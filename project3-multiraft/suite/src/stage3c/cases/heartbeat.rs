@@ -187,6 +187,19 @@ impl Heartbeat {
         self.known().any(is_newer) || is_newer(&Scene::tail())
     }
 
+    /// Returns true if the report's epoch fits those of the known regions.
+    fn is_possible(&self) -> bool {
+        let new = &self.report;
+        let own = self.known().find(|old| old.id == new.id);
+        // Of two regions that overlap, one has inherited the other's epoch at a split.
+        let mut others = self.known().filter(|old| old.id != new.id && self.overlaps(old));
+        let has_relatives =
+            others.all(|old| old.version != new.version && new.is_comparable_with(old));
+        // No store merges regions, so a known region never grows into a newer one.
+        let has_grown = own.is_some() && !self.lowers_epoch() && self.lowers_version_of_a_key();
+        own.is_none_or(|old| new.is_comparable_with(old)) && has_relatives && !has_grown
+    }
+
     fn is_stale(&self) -> bool {
         self.lowers_epoch() || self.lowers_term() || self.lowers_version_of_a_key()
     }
@@ -266,7 +279,7 @@ fn report_between_neighbours(choices: &mut Choices) -> Heartbeat {
         ("c", ""),
     ]);
     let is_known = choices.pick(&[true, true, false]);
-    // Each neighbour has a version, and one number for its `conf_ver` and its term.
+    // Each neighbour has a version, which is also its `conf_ver`, and a term.
     let neighbours = [None, Some((3, 1)), Some((2, 9)), Some((4, 9)), Some((5, 1))];
     let (left, right) = (choices.pick(&neighbours), choices.pick(&neighbours));
     let (leader, health) = choices.pick(&[
@@ -283,8 +296,8 @@ fn report_between_neighbours(choices: &mut Choices) -> Heartbeat {
     old.set_health(3, old_health);
     let mut known = Vec::from_iter(is_known.then_some(old));
     for (shape, numbers) in [(Shape::new(7, "a", "c"), left), (Shape::new(9, "f", "h"), right)] {
-        let Some((version, other)) = numbers else { continue };
-        known.push(Shape { term: other, ..shape.on(&[1]).at(version, other) });
+        let Some((version, term)) = numbers else { continue };
+        known.push(Shape { term, ..shape.on(&[1]).at(version, version) });
     }
     // A region's range changes only with its version, its peers with its `conf_ver`, and its leader
     // with its term.
@@ -296,10 +309,12 @@ fn report_between_neighbours(choices: &mut Choices) -> Heartbeat {
     report.set_health(3, health);
     let (regions, unheard) = if has_restarted { (Vec::new(), known) } else { (known, Vec::new()) };
     let scene = Scene { hosts: vec![Host::UP; 2], regions, unheard, ..Scene::default() };
-    Heartbeat { scene, report }
+    let case = Heartbeat { scene, report };
+    choices.require(case.is_possible());
+    case
 }
 
-// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.18
+// graded: 3C after 3C.region_heartbeat, chapter-3c.md#reports, since 0.1.19
 /// The scheduler keeps the contract of `accept` in every small case.
 ///
 /// The test goes through reports whose version, `conf_ver` and term are below, at and above the

@@ -163,7 +163,9 @@ fn request(choices: &mut Choices) -> Request {
     // A region's range changes only with its version, and its peers only with its `conf_ver`.
     let end = if version > 3 { "e" } else { "f" };
     let group = if conf_ver == 3 { old_group } else { new_group };
-    Request { scene, region: shape(id, end, group).at(version, conf_ver), count }
+    let case = Request { scene, region: shape(id, end, group).at(version, conf_ver), count };
+    choices.require(case.is_unknown() || case.region.is_comparable_with(case.known()));
+    case
 }
 
 // graded: 3C after 3C.split, chapter-3c.md#splits, since 0.1.18

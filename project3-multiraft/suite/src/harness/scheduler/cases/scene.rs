@@ -151,6 +151,13 @@ impl Shape {
         self.votes_on(store) && !self.is_sick(store)
     }
 
+    /// Returns true if one history can have both epochs: no counter rises while the other falls.
+    pub(crate) fn is_comparable_with(&self, other: &Shape) -> bool {
+        let follows =
+            |new: &Shape, old: &Shape| new.version >= old.version && new.conf_ver >= old.conf_ver;
+        follows(self, other) || follows(other, self)
+    }
+
     /// Returns the stores of the peers, in the order of their list.
     pub(crate) fn stores(&self) -> impl Iterator<Item = u64> {
         self.peers.iter().map(|peer| peer.store_id)
