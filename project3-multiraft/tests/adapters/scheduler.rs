@@ -20,6 +20,8 @@ pub struct Placement {
     cluster: Option<Cluster>,
     /// The map of [`protocol::PUT_REGION`].
     map: RegionMap,
+    /// The operator of the last [`Input::Advance`].
+    operator: Option<Operator>,
 }
 
 impl Subject<Scheduler> for Placement {
@@ -34,12 +36,17 @@ impl Subject<Scheduler> for Placement {
             }
             Input::Look(step, region) => {
                 let (step, region) = (self::step(step), info(&region));
-                let order = step.order(&region).encode_to_vec();
-                vec![Effect::Looked(step.is_done(&region), order.into())]
+                let is_done = step.is_done(&region);
+                let is_due = !is_done && step.obstacle(&region).is_none();
+                let order = if is_due { step.order(&region).encode_to_vec() } else { Vec::new() };
+                vec![Effect::Looked(is_done, order.into())]
             }
             Input::Advance { steps, at, conf_ver, started, region, now, timeout } => {
                 let region = info(&region);
-                let mut operator = Operator {
+                if !steps.is_empty() {
+                    self.operator = None;
+                }
+                let operator = self.operator.get_or_insert_with(|| Operator {
                     region: region.id(),
                     kind: Kind::Admin,
                     why: "a test",
@@ -48,7 +55,7 @@ impl Subject<Scheduler> for Placement {
                     epoch: RegionEpoch { conf_ver, ..region.epoch() },
                     started,
                     ordered: started,
-                };
+                });
                 let next = match operator.advance(&region, now, timeout) {
                     Next::Order(order) => Ok(order.encode_to_vec().into()),
                     Next::End(status, _) => Err(status.into()),

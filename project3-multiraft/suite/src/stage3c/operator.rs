@@ -35,7 +35,6 @@ fn a_step_is_done_when_the_region_shows_it(run: &mut World) -> Outcome {
         (Step::AddLearner(4, 900), learner.clone(), true),
         (Step::AddLearner(4, 900), learner.clone().pending_on(4), false),
         (Step::AddLearner(4, 901), learner.clone(), false),
-        (Step::AddLearner(4, 900), voter.clone(), true),
         (Step::Promote(4, 900), learner.clone(), false),
         (Step::Promote(4, 900), voter.clone(), true),
         (Step::AddPeer(4, 900), learner, false),
@@ -89,8 +88,12 @@ fn a_pending_voter_completes_no_promotion(run: &mut World) -> Outcome {
 /// That peer may be on a lost store, which this operator is about to replace.
 fn another_pending_peer_holds_up_no_step(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
-    let shape = moving()[2].clone().pending_on(3);
-    for step in [Step::AddLearner(4, 900), Step::AddPeer(4, 900), Step::Promote(4, 900)] {
+    let [_, learner, voter, ..] = moving().map(|shape| shape.pending_on(3));
+    for (step, shape) in [
+        (Step::AddLearner(4, 900), learner),
+        (Step::AddPeer(4, 900), voter.clone()),
+        (Step::Promote(4, 900), voter),
+    ] {
         let (done, _) = look(&mut pd, step, &shape)?;
         let what = || format!("wrong answer whether {step:?} is done in {}", shape.members());
         expect_eq(what, &true, &done)?;
@@ -126,7 +129,11 @@ fn an_order_names_region_epoch_leader_and_change(run: &mut World) -> Outcome {
     ];
     for (step, wanted) in cases {
         let (_, order) = look(&mut pd, step, &shape)?;
-        let change = order.change_peer.map(|c| (c.change_type(), c.peer.unwrap_or_default()));
+        let mut change = order.change_peer.map(|c| (c.change_type(), c.peer.unwrap_or_default()));
+        // `AddNode` makes a voter, whatever role its peer has.
+        if let Some((ConfChangeType::AddNode, peer)) = &mut change {
+            peer.set_role(PeerRole::Voter);
+        }
         expect_eq(|| format!("wrong change of peers in the order for {step:?}"), &wanted, &change)?;
         let to = order.transfer_leader.and_then(|transfer| transfer.peer);
         let heir = shape.peer_on(1).filter(|_| wanted.is_none());
@@ -168,16 +175,50 @@ pub(super) fn moving() -> [Shape; 5] {
 
 pub(super) type Advanced = (u64, Result<String, OperatorStatus>);
 
+/// The start and the timeout that [`advance`] gives to its operator, in milliseconds.
+pub(super) const STARTED: u64 = 1_000;
+pub(super) const TIMEOUT: u64 = 10_000;
+
+/// Gives a new operator the `earlier` reports at its start, and returns its result for `shape`.
+///
+/// A solution may keep its progress in any field, so no test builds an operator that is under way.
 pub(super) fn advance(
     pd: &mut Pd,
     steps: &[Step],
-    at: u64,
+    earlier: &[Shape],
     shape: &Shape,
     now: u64,
 ) -> Outcome<Advanced> {
+    let mut unsent = steps.to_vec();
+    for report in earlier {
+        if let (_, Err(status)) = advance_once(pd, std::mem::take(&mut unsent), report, STARTED)? {
+            return Err(ended_early(steps, report, status));
+        }
+    }
+    advance_once(pd, unsent, shape, now)
+}
+
+/// Returns the failure for an operator that had no reason to end at this report.
+pub(super) fn ended_early(steps: &[Step], report: &Shape, status: OperatorStatus) -> Failure {
+    Failure::broke(
+        "an operator ends although only its own steps have changed the region",
+        format!("the plan {steps:?} was made at conf_ver 5, and is not finished"),
+        format!("{status:?} for {} at conf_ver {}", report.members(), report.conf_ver),
+    )
+}
+
+/// Gives a report to a new operator with these steps. Without steps, the last operator gets it.
+fn advance_once(pd: &mut Pd, steps: Vec<Step>, shape: &Shape, now: u64) -> Outcome<Advanced> {
     let region = shape.beat().encode_to_vec().into();
-    let (steps, conf_ver) = (steps.to_vec(), 5);
-    let ask = Input::Advance { steps, at, conf_ver, started: 1000, region, now, timeout: 10_000 };
+    let ask = Input::Advance {
+        steps,
+        at: 0,
+        conf_ver: 5,
+        started: STARTED,
+        region,
+        now,
+        timeout: TIMEOUT,
+    };
     let Effect::Advanced(at, next) = pd.ask(ask)? else {
         return Err(nonsense("to a check of an operator"));
     };
@@ -191,7 +232,7 @@ pub(super) fn advance(
     Ok((at, next))
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#operators
+// graded: 3C after 3C.operator, chapter-3c.md#operators, since 0.1.19
 /// An operator skips all steps that are done, and orders the first one that is not.
 ///
 /// One heartbeat may show several completed steps. When all steps are done, the operator has
@@ -200,40 +241,37 @@ pub(super) fn advance(
 /// Hint: use a loop, not an `if`.
 fn an_operator_skips_finished_steps(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
-    let orders = ["r8: add learner 900 on s4", "r8: add 900 on s4", "r8: transfer to 900 on s4"];
-    for (at, shape) in moving().iter().enumerate() {
-        let at = at as u64;
-        let wanted = match at {
-            0..3 => Ok(orders[usize::try_from(at).unwrap_or(0)].to_owned()),
-            3 => Ok(format!("r8: remove {} on s1", peer_id(8, 1))),
-            _ => Err(OperatorStatus::Success),
-        };
-        for before in 0..=at {
-            let seen = advance(&mut pd, &MOVE, before, shape, 2000)?;
-            let what = || format!("wrong result after step {before} with the region {shape}");
-            expect_eq(what, &(at, wanted.clone()), &seen)?;
-        }
+    let removal = format!("r8: remove {} on s1", peer_id(8, 1));
+    let orders =
+        ["r8: add learner 900 on s4", "r8: add 900 on s4", "r8: transfer to 900 on s4", &removal];
+    let states = moving();
+    // In the last case, the new voter has won an election before the transfer was ordered.
+    for (reports, at) in [(0, 0), (1, 0), (1, 1), (2, 1), (2, 2), (3, 2), (3, 3), (4, 3), (2, 3)] {
+        let shape = &states[at];
+        let seen = advance(&mut pd, &MOVE, &states[..reports], shape, 2000)?;
+        let what = || format!("wrong `at` or order after {reports} orders, for {shape}");
+        expect_eq(what, &(at as u64, Ok(orders[at].to_owned())), &seen)?;
     }
-    let late = advance(&mut pd, &MOVE, 0, &moving()[4], 1_000_000)?;
-    expect_eq(
-        || "wrong end of an operator that is done after its timeout".into(),
-        &(4, Err(OperatorStatus::Success)),
-        &late,
-    )
+    for (now, when) in [(2000, "before"), (1_000_000, "after")] {
+        let (_, next) = advance(&mut pd, &MOVE, &states[..4], &states[4], now)?;
+        let what = || format!("wrong end of an operator that is done {when} its timeout");
+        expect_eq(what, &Err(OperatorStatus::Success), &next)?;
+    }
+    Ok(())
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up
+// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up, since 0.1.19
 /// An operator that is not done after its timeout ends with `Timeout`, and not before.
 fn an_operator_ends_when_it_takes_too_long(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
     for (at, shape) in moving().iter().take(4).enumerate() {
-        let (_, next) = advance(&mut pd, &MOVE, 0, shape, 11_000)?;
+        let (_, next) = advance(&mut pd, &MOVE, &moving()[..at], shape, 11_000)?;
         expect_eq(
             || format!("step {at} ends after exactly 10 s, with a timeout of 10 s"),
             &true,
             &next.is_ok(),
         )?;
-        let (_, next) = advance(&mut pd, &MOVE, 0, shape, 11_001)?;
+        let (_, next) = advance(&mut pd, &MOVE, &moving()[..at], shape, 11_001)?;
         expect_eq(
             || format!("wrong result of step {at} after its timeout of 10 s"),
             &Err(OperatorStatus::Timeout),
@@ -243,31 +281,28 @@ fn an_operator_ends_when_it_takes_too_long(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up
+// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up, since 0.1.19
 /// An operator ends with `Cancel` if someone else has changed the region's peers.
 ///
 /// This is the case if `conf_ver` has grown by more than the operator's own steps explain. The plan
-/// was made for other peers. The operator's own changes do not end it, and neither does a split,
-/// which changes only the version. A new peer that has not caught up counts as a change, too.
+/// was made for other peers. The operator's own changes do not end it. A new peer that has not
+/// caught up counts as such a change, too.
 ///
 /// Hint: how many of the plan's own changes does the region show? See `Step::has_changed_peers`.
 fn an_operator_ends_when_others_change_the_peers(run: &mut World) -> Outcome {
     let mut pd = Pd::start(run, Settings::default())?;
-    for shape in moving().into_iter().take(4) {
-        let foreign = Shape { conf_ver: shape.conf_ver + 1, ..shape.clone() };
-        let (_, next) = advance(&mut pd, &MOVE, 0, &foreign, 2000)?;
+    for (at, shape) in moving().into_iter().take(4).enumerate() {
+        let foreign = Shape { conf_ver: shape.conf_ver + 1, ..shape.with_learner(5, 700) };
+        let (_, next) = advance(&mut pd, &MOVE, &moving()[..=at], &foreign, 2000)?;
         let wanted = Err(OperatorStatus::Cancel);
         expect_eq(
             || format!("wrong result of an operator from conf_ver 5 for {foreign}"),
             &wanted,
             &next,
         )?;
-        let split = Shape { version: 9, ..shape };
-        let (_, next) = advance(&mut pd, &MOVE, 0, &split, 2000)?;
-        expect_eq(|| format!("a split to {split} must not end an operator"), &true, &next.is_ok())?;
     }
     let pending = moving()[1].clone().pending_on(4);
-    let (at, next) = advance(&mut pd, &MOVE, 0, &pending, 2000)?;
+    let (at, next) = advance(&mut pd, &MOVE, &[eight()], &pending, 2000)?;
     expect_eq(
         || "a pending learner must not end an operator".into(),
         &(0, true),
@@ -290,7 +325,7 @@ fn an_operator_ends_when_its_step_is_impossible(run: &mut World) -> Outcome {
         (Step::Remove(1), eight()),
     ];
     for (step, shape) in cases {
-        let (_, next) = advance(&mut pd, &[step], 0, &shape, 2000)?;
+        let (_, next) = advance(&mut pd, &[step], &[], &shape, 2000)?;
         expect_eq(
             || format!("wrong result of {step:?} for {shape}"),
             &Err(OperatorStatus::Cancel),

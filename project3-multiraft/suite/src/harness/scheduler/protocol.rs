@@ -132,6 +132,8 @@ pub enum Input {
     Look(Step, ByteBuf),
     /// Check one operator against a region.
     Advance {
+        /// The steps of a new operator. Without steps, the operator of the last such input
+        /// continues, and `at`, `conf_ver` and `started` are ignored.
         steps: Vec<Step>,
         /// The index of the current step.
         at: u64,
@@ -166,7 +168,8 @@ pub enum Effect {
     /// The result of [`Input::Admin`] or [`Input::RemoveStore`]: accepted, or the reason for the
     /// refusal.
     Planned(Result<(), String>),
-    /// The result of [`Input::Look`]: true if the step is done, and the step's order.
+    /// The result of [`Input::Look`]: true if the step is done, and the step's order. The order is
+    /// empty if no operator would ask for it, because the step is done or has an obstacle.
     Looked(bool, ByteBuf),
     /// The result of [`Input::Advance`]: the number of steps that are done, and the next order or
     /// the final `OperatorStatus`.

@@ -12,17 +12,16 @@ use super::steps::{is_done, is_possible};
 use crate::harness::scheduler::cases::{Case, Check, Choices, Health, check_all};
 use crate::harness::scheduler::protocol::{Scheduler, Step};
 use crate::harness::scheduler::world::{Pd, Shape, World};
-use crate::stage3c::operator::{advance, eight};
+use crate::stage3c::operator::{STARTED, TIMEOUT, advance, eight};
 use crate::stage3c::plan::{named, take};
 
 holes::graded_tests!(Scheduler);
 
-/// The start and the timeout that [`advance`] gives to its operator, in milliseconds.
-const STARTED: u64 = 1_000;
-const TIMEOUT: u64 = 10_000;
-
 struct Progress {
     steps: &'static [Step],
+    /// The reports that the operator has got before.
+    earlier: Vec<Shape>,
+    /// The number of steps that these reports show as done.
     at: usize,
     region: Shape,
     /// The change of peers that someone else has made.
@@ -41,22 +40,18 @@ impl Case for Progress {
     type Result = Answer;
 
     fn run(&self, pd: &mut Pd) -> Outcome<Answer> {
-        let (at, next) = advance(pd, self.steps, self.at as u64, &self.region, STARTED + self.age)?;
+        let (at, next) = advance(pd, self.steps, &self.earlier, &self.region, STARTED + self.age)?;
         Ok(Answer { at, next })
     }
 
     fn describe(&self) -> Vec<String> {
         let steps: Vec<String> = self.steps.iter().copied().map(named).collect();
-        let Shape { version, conf_ver, .. } = self.region;
-        let mut lines = vec![
-            format!("the case: a plan from version 3 and conf_ver 5: {}", steps.join(", ")),
-            format!(
-                "`at` is {}; {} ms have passed, and the timeout is {TIMEOUT} ms",
-                self.at, self.age
-            ),
-            format!("r8: version {version}, conf_ver {conf_ver}, on {}", self.region.members()),
-        ];
+        let show = |shape: &Shape| format!("conf_ver {}, on {}", shape.conf_ver, shape.members());
+        let mut lines = vec![format!("the case: a plan from conf_ver 5: {}", steps.join(", "))];
+        lines.extend(self.earlier.iter().map(|shape| format!("a call for r8 at {}", show(shape))));
         lines.extend(self.foreign.map(|step| format!("someone else's change: {}", named(step))));
+        lines.push(format!("{} ms have passed, and the timeout is {TIMEOUT} ms", self.age));
+        lines.push(format!("the last call, for r8 at {}", show(&self.region)));
         lines
     }
 }
@@ -181,36 +176,42 @@ fn plan_under_way(choices: &mut Choices) -> Progress {
         Some(Step::Remove(3)),
         Some(Step::Remove(2)),
     ]);
-    let has_split = choices.pick(&[false, true]);
+    let has_slow_snapshot = choices.pick(&[false, true]);
 
     let mut region = eight().led_from(1);
     if steps[0] == PROMOTE {
         region = region.with_learner(4, 900);
     }
-    for &step in steps[..taken].iter().chain(&foreign) {
+    let at = if has_seen_last_step { taken } else { taken.saturating_sub(1) };
+    let mut earlier = vec![region.clone()];
+    for (position, &step) in steps[..taken].iter().chain(&foreign).enumerate() {
         choices.require(take(&mut region, step).is_ok());
         region.conf_ver += u64::from(!matches!(step, Step::Transfer(_)));
+        if has_slow_snapshot && matches!(step, ADD | Step::AddPeer(..)) {
+            earlier.push(region.clone().pending_on(4));
+        }
+        if position < at {
+            earlier.push(region.clone());
+        }
     }
     if let Some(store) = elected.filter(|&store| region.votes_on(store)) {
         region.leader = store;
     }
-    region.version += u64::from(has_split);
     region.set_health(2, old_health);
     region.set_health(4, new_health);
-    let at = if has_seen_last_step { taken } else { taken.saturating_sub(1) };
     // An operator that has seen its last step has ended. And a change that it has ordered looks like
     // the same change from another source.
     let is_ambiguous = steps.iter().take(taken + 1).any(|&step| Some(step) == foreign);
     choices.require(at < steps.len() && !is_ambiguous);
-    Progress { steps, at, region, foreign, age }
+    Progress { steps, earlier, at, region, foreign, age }
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up, since 0.1.18
+// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up, since 0.1.19
 /// An operator keeps the contract of `advance` in every small case.
 ///
 /// The test goes through ten plans at each of their steps, before, at and after the timeout.
-/// Meanwhile a peer falls behind, another leader is elected, the region splits, or someone else
-/// changes its peers.
+/// Meanwhile a peer falls behind, another leader is elected, or someone else changes the peers.
+/// One operator gets all reports of a case.
 ///
 /// Hint: the failure names the sentence. Count the changes of `conf_ver` that the plan explains.
 fn every_small_operator_keeps_the_contract(run: &mut World) -> Outcome {

@@ -75,7 +75,10 @@ impl Case for Look {
 
 impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "`is_done` is {}, and the order is `{}`", self.is_done, told(&self.order))?;
+        write!(f, "`is_done` is {}", self.is_done)?;
+        if self.order != RegionHeartbeatResponse::default() {
+            write!(f, ", and the order is `{}`", told(&self.order))?;
+        }
         match self.order.change_peer.as_ref().and_then(|change| change.peer) {
             Some(peer) => write!(f, ", with the role {}", peer.role().as_str_name()),
             None => Ok(()),
@@ -130,17 +133,20 @@ const LOOKING: [Check<Look>; 5] = [
         |(case, answer)| {
             let Step::AddLearner(store_id, id) = case.ordered()? else { return None };
             let peer = Peer { id, store_id, role: PeerRole::Learner.into() };
-            // If the peer has its vote already, there is no learner to add.
-            let is_due = !case.region.votes_on(store_id);
-            is_due.then(|| answer.changes_only(ConfChangeType::AddLearnerNode, Some(peer)))
+            Some(answer.changes_only(ConfChangeType::AddLearnerNode, Some(peer)))
         },
     ),
     Check::new(HOLE, "`AddNode` adds a voter, and also promotes a learner.", |(case, answer)| {
         let (Step::AddPeer(store_id, id) | Step::Promote(store_id, id)) = case.ordered()? else {
             return None;
         };
-        let peer = Peer { id, store_id, role: PeerRole::Voter.into() };
-        Some(answer.changes_only(ConfChangeType::AddNode, Some(peer)))
+        // The leader takes the role from the type of the change.
+        let peers = [PeerRole::Voter, PeerRole::Learner].map(|role| Peer {
+            id,
+            store_id,
+            role: role.into(),
+        });
+        Some(peers.into_iter().any(|peer| answer.changes_only(ConfChangeType::AddNode, Some(peer))))
     }),
     Check::new(
         HOLE,
@@ -177,6 +183,8 @@ fn step_and_peer(choices: &mut Choices, mut region: Shape) -> Look {
     region.peers.extend(peer.map(|(id, role)| Peer { id, store_id: 4, role: role.into() }));
     // An operator never asks for the order of a transfer to a store without a peer.
     choices.require(peer.is_some() || step != Step::Transfer(4));
+    // A learner is promoted only after the step that adds it is done.
+    choices.require(step != Step::AddLearner(4, 900) || peer != Some((900, PeerRole::Voter)));
     Look { step, region }
 }
 
