@@ -87,6 +87,9 @@ impl Proposal {
     /// Each new peer gets one id from `ids`. No other id is drawn, because a scheduler that has
     /// just started has none to give.
     ///
+    /// Only `PromoteLearner` gives a learner its vote. The scheduler would take an `AddPeer` for a
+    /// further peer without data, and charge the store's limit for it.
+    ///
     /// A `Remove` is the only change of its proposal that removes a peer.
     ///
     /// An impossible change causes no panic. Its steps do not matter, because the operator checks

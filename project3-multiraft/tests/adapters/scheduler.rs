@@ -32,6 +32,7 @@ impl Subject<Scheduler> for Placement {
                     saved.into_iter().map(|(key, value)| (key.into_vec(), value.into_vec().into()));
                 let cluster = Cluster::open(config(&settings), pairs, CLUSTER, now.uptime);
                 self.cluster = Some(cluster.expect("the judge returns the saved data unchanged"));
+                self.map = RegionMap::default();
                 self.effects(Vec::new())
             }
             Input::Look(step, region) => {
@@ -107,8 +108,12 @@ impl Placement {
         let by_key: Vec<u64> = self.map.scan(b"", b"").into_iter().map(RegionInfo::id).collect();
         let on = |store| self.map.on_store(store).map_or(0, pd::StoreRegions::peers);
         let (known, peers) = (self.map.len(), [on(1), on(2)]);
-        let text =
-            format!("returns {replaced:?}; {known} known, by key {by_key:?}; peers {peers:?}");
+        let second = self.map.on_store(2).cloned().unwrap_or_default();
+        let text = format!(
+            "returns {replaced:?}; {known} known, by key {by_key:?}; peers {peers:?} on s1 and s2; \
+             s2 has the leaders {:?}, the pending peers {:?} and the size {}",
+            second.leaders, second.pending, second.size
+        );
         text.into_bytes().into()
     }
 

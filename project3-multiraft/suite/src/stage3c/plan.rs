@@ -127,6 +127,22 @@ impl Plan {
         ))
     }
 
+    /// Checks that no step adds a peer that the group has already.
+    fn expect_promotions(&self, start: &Shape) -> Outcome {
+        let mut before = start;
+        for (step, after) in &self.steps {
+            if matches!(*step, Step::AddPeer(store, _) if before.peer_on(store).is_some()) {
+                return Err(Failure::broke(
+                    "a learner gets its vote from `AddPeer`, and not from `PromoteLearner`",
+                    format!("before `{}`, the group is: {}", named(*step), before.members()),
+                    "the scheduler takes that step for a further peer without data",
+                ));
+            }
+            before = after;
+        }
+        Ok(())
+    }
+
     /// Checks the stores that lead, from the first step to the last.
     fn expect_leaders(&self, wanted: &[u64]) -> Outcome {
         let mut seen = vec![wanted[0]];
@@ -155,20 +171,26 @@ fn a_removal_takes_away_one_peer(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 3C after 3C.plan, chapter-3c.md#plans
+// graded: 3C after 3C.plan, chapter-3c.md#plans, since 0.1.19
 /// After the steps of an addition, the region has a voter on the new store.
 ///
 /// Hint: nothing else completes a plan. A learner that it leaves behind stays a learner.
 fn an_addition_ends_with_a_new_voter(run: &mut World) -> Outcome {
-    plan(run, &eight(&[1, 2]), &[Change::Add(4)], &[])?.expect_voters(&[1, 2, 4])
+    let group = eight(&[1, 2]);
+    let plan = plan(run, &group, &[Change::Add(4)], &[])?;
+    plan.expect_voters(&[1, 2, 4])?;
+    plan.expect_promotions(&group)
 }
 
-// graded: 3C after 3C.plan, chapter-3c.md#plans
+// graded: 3C after 3C.plan, chapter-3c.md#plans, since 0.1.19
 /// The steps of a promotion give the vote to the learner that the store already has.
 ///
 /// Hint: that learner has an id.
 fn a_promotion_gives_the_learner_its_vote(run: &mut World) -> Outcome {
-    plan(run, &eight(&[1, 2]).with_learner(4, 77), &[], &[4])?.expect_voters(&[1, 2, 4])
+    let group = eight(&[1, 2]).with_learner(4, 77);
+    let plan = plan(run, &group, &[], &[4])?;
+    plan.expect_voters(&[1, 2, 4])?;
+    plan.expect_promotions(&group)
 }
 
 // graded: 3C after 3C.plan, chapter-3c.md#plans

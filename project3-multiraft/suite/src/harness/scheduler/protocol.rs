@@ -89,7 +89,8 @@ pub enum Change {
 }
 
 /// A call that is not an RPC. It gives the region of a heartbeat to `RegionMap::put`, on a map of
-/// its own. The answer is a text: the result, the map's regions, and the peers on stores 1 and 2.
+/// its own, which [`Input::Open`] empties. The answer is a text: the result, the map's regions, the
+/// peers on stores 1 and 2, and the leaders, the pending peers and the size of store 2.
 pub const PUT_REGION: &str = "RegionMap::put";
 
 /// A call that is not an RPC. It calls `Proposal::steps`. Its request and its answer are frames of

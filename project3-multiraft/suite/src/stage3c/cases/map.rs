@@ -4,6 +4,8 @@
 //! or continues one. A lookup then depends on whether its keys lie at a border, inside a region or
 //! in a hole, and a `put` on the ids and the ranges that it meets.
 
+use std::collections::BTreeSet;
+
 use proto::pdpb::ScanRegionsRequest;
 use sim::failure::Outcome;
 
@@ -154,25 +156,26 @@ fn lookup(choices: &mut Choices) -> Lookup {
     Lookup { scene: Scene { unheard, ..Scene::default() }, query, key }
 }
 
-/// Regions that are put into a map, one after the other. The first covers all keys, so it replaces
-/// those of the case before.
-struct Puts([Shape; 4]);
+/// Regions that are put into an empty map, one after the other.
+struct Puts(Vec<Shape>);
 
 impl Case for Puts {
     /// The answer to the last `put`, and the map after it.
     type Result = String;
 
     fn run(&self, pd: &mut Pd) -> Outcome<String> {
+        pd.restart()?;
         let mut answer = String::new();
         for region in &self.0 {
             answer = pd.put_region(region)?;
         }
-        Ok(answer + " on s1 and s2")
+        Ok(answer)
     }
 
     fn describe(&self) -> Vec<String> {
-        let puts =
-            self.0.iter().map(|region| format!("put {} on {}", show(region), region.members()));
+        let puts = self.0.iter().map(|region| {
+            format!("put {} of size {} on {}", show(region), region.size, region.members())
+        });
         ["the case:".to_owned()].into_iter().chain(puts).collect()
     }
 }
@@ -194,11 +197,19 @@ const PUTTING: [Check<Puts>; 1] = [Check::new(
         map.sort_by_key(|region| &region.start);
         let by_key: Vec<u64> = map.iter().map(|region| region.id).collect();
         let peers = [1, 2].map(|store| map.iter().filter(|r| r.peer_on(store).is_some()).count());
+        let second = || map.iter().filter(|region| region.peer_on(2).is_some());
+        let ids = |is_listed: fn(&Shape) -> bool| -> BTreeSet<u64> {
+            second().filter(|region| is_listed(region)).map(|region| region.id).collect()
+        };
         let wanted = format!(
-            "returns {replaced:?}; {} known, by key {by_key:?}; peers {peers:?}",
-            map.len()
+            "returns {replaced:?}; {} known, by key {by_key:?}; peers {peers:?} on s1 and s2; \
+             s2 has the leaders {:?}, the pending peers {:?} and the size {}",
+            map.len(),
+            ids(|region| region.leader_store() == 2),
+            ids(|region| region.pending.contains(&2)),
+            second().map(|region| region.size).sum::<u64>()
         );
-        Some(answer.starts_with(&wanted))
+        Some(*answer == wanted)
     },
 )];
 
@@ -209,18 +220,34 @@ fn puts(choices: &mut Choices) -> Puts {
     let stores: &[u64] = choices.pick(&[&[1][..], &[2], &[1, 2]]);
     // All have the same epoch, so none is older than a region that it replaces.
     let shape = |id, (start, end)| Shape::new(id, start, end).on(&[1]);
-    Puts([shape(3, ("", "")), shape(3, first), shape(4, second), shape(id, third).on(stores)])
+    Puts(vec![shape(3, first), shape(4, second), shape(id, third).on(stores)])
 }
 
-// graded: 3C after 3C.region_map, chapter-3c.md#the-map, since 0.1.18
+/// One region twice, with the same range and peers. The stores' sets must forget the first entry.
+fn same_region_again(choices: &mut Choices) -> Puts {
+    let entries = [(); 2].map(|()| {
+        let (leader, pending) = choices.pick(&[(1, None), (1, Some(2)), (2, None)]);
+        let size = choices.pick(&[10, 30]);
+        Shape {
+            leader,
+            size,
+            pending: Vec::from_iter(pending),
+            ..Shape::new(3, "b", "d").on(&[1, 2])
+        }
+    });
+    Puts(entries.into())
+}
+
+// graded: 3C after 3C.region_map, chapter-3c.md#the-map, since 0.1.19
 /// The region map keeps the contracts of `find`, `before`, `scan` and `put` in every small case.
 ///
 /// The test goes through maps of up to three regions, with and without holes. Keys lie at the
-/// borders and between them. A new region has a known or a new id, and any range.
+/// borders and between them. A new region has a known or a new id, and any range. A known one may
+/// also differ only in its leader, its pending peers or its size.
 ///
 /// Hint: the failure names the sentence. An empty start key is the smallest key, but an empty end
 /// key is above all keys.
 fn every_small_map_keeps_the_contract(run: &mut World) -> Outcome {
     check_all(run, &LOOKING_UP, &[lookup])?;
-    check_all(run, &PUTTING, &[puts])
+    check_all(run, &PUTTING, &[puts, same_region_again])
 }

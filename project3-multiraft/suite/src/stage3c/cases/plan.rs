@@ -114,7 +114,8 @@ impl Goal {
             goal.transfers += usize::from(goal.group.leader != leader);
         }
         if promotes {
-            let learner = goal.group.peer_on(LEARNER)?;
+            // The replica checker asks for a promotion only when the learner has caught up.
+            let learner = goal.group.peer_on(LEARNER).filter(|_| !start.is_sick(LEARNER))?;
             take(&mut goal.group, Step::Promote(LEARNER, learner.id)).ok()?;
         }
         Some(goal)
@@ -140,7 +141,7 @@ impl Goal {
 
 const HOLE: &str = "3C.plan";
 
-const PLANNING: [Check<Proposal>; 6] = [
+const PLANNING: [Check<Proposal>; 7] = [
     Check::new(HOLE, "No new peer has a vote before it has the data.", |(case, plan)| {
         case.goal.as_ref()?;
         let gives_early_vote = |(step, before): (&Step, &Shape)| match *step {
@@ -148,6 +149,10 @@ const PLANNING: [Check<Proposal>; 6] = [
             _ => false,
         };
         Some(!plan.steps.iter().zip(&plan.groups).any(gives_early_vote))
+    }),
+    Check::new(HOLE, "Only `PromoteLearner` gives a learner its vote.", |(case, plan)| {
+        case.goal.as_ref()?;
+        Some(!plan.steps.iter().any(|step| matches!(step, Step::AddPeer(..))))
     }),
     Check::new(
         HOLE,
@@ -287,7 +292,7 @@ fn several_changes(choices: &mut Choices) -> Proposal {
     proposal(choices, &[first, second, third])
 }
 
-// graded: 3C after 3C.plan, chapter-3c.md#plans, since 0.1.18
+// graded: 3C after 3C.plan, chapter-3c.md#plans, since 0.1.19
 /// A proposal keeps the contract of `steps` in every small case.
 ///
 /// The test goes through proposals of one to three changes, for groups of one to four voters. Some
