@@ -228,13 +228,14 @@ fn the_number_of_replicas_may_be_less_than_three(run: &mut World) -> Outcome {
 ///
 /// Hint: the size of the stores decides among all equals, not only among healthy followers.
 fn the_sick_voter_on_the_fullest_store_goes_first(run: &mut World) -> Outcome {
-    let mut pd = opened(run, repairs(4), &[(1, 0), (2, 0), (3, 50), (4, 0), (5, 0)])?;
-    pd.beat(&region(20, &[1, 2, 3, 4, 5]).pending_on(2).pending_on(3).pending_on(4))?;
+    let sizes = [(1, 0), (2, 0), (3, 50), (4, 0), (5, 0), (6, 0), (7, 0)];
+    let mut pd = opened(run, repairs(6), &sizes)?;
+    pd.beat(&region(20, &[1, 2, 3, 4, 5, 6, 7]).pending_on(2).pending_on(3).pending_on(4))?;
     expect_order(
         &mut pd,
         Some(3),
         "a region with too many voters does not lose the least useful one",
-        "max_replicas is 4; r20 has five voters, pending on s2, s3 and s4, and s3 is the fullest",
+        "max_replicas is 6; r20 has seven voters, pending on s2, s3 and s4, and s3 is the fullest",
     )
 }
 

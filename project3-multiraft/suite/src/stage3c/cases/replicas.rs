@@ -10,6 +10,7 @@
 //! - Voters that are down, pending or on a leaving store may be ranked in any order.
 //! - Two voters with the same flaws may be ranked by their stores alone, or by their roles first.
 //! - The scheduler may refuse to remove a leaving voter that the majority needs. Nothing happens then.
+//! - A region may wait while it has no working majority, or its leader's store is lost.
 
 use sim::failure::Outcome;
 
@@ -116,15 +117,23 @@ impl Patrol {
         }
     }
 
+    fn working(&self) -> impl Iterator<Item = u64> {
+        self.voters()
+            .filter(|&store| !self.region().is_sick(store) && !self.0.host(store).is_lost())
+    }
+
+    /// Returns true if the region could commit no repair now.
+    fn is_stopped(&self) -> bool {
+        2 * self.working().count() <= self.voters().count()
+            || self.0.host(self.region().leader_store()).is_lost()
+    }
+
     /// Returns true if the contract allows a removal that the scheduler refuses: that of a working
     /// voter on a leaving store, without which the working voters lose their majority.
     fn may_be_refused(&self) -> bool {
-        let is_lost = |store| self.0.host(store).is_lost();
-        let works = |&store: &u64| !self.region().is_sick(store) && !is_lost(store);
-        let working: Vec<u64> = self.voters().filter(works).collect();
-        2 * working.len() == self.voters().count() + 1
-            && !self.voters().any(is_lost)
-            && working.iter().any(|&store| self.0.host(store).is_leaving())
+        2 * self.working().count() == self.voters().count() + 1
+            && !self.voters().any(|store| self.0.host(store).is_lost())
+            && self.working().any(|store| self.0.host(store).is_leaving())
     }
 }
 
@@ -160,7 +169,7 @@ const REPAIRING: [Check<Patrol>; 10] = [
             let mut kept = case.learners().filter(|&store| case.keeps(store)).peekable();
             kept.peek()?;
             let Some((_, after)) = repair.change() else {
-                return Some(kept.any(|store| case.waits_for(store)));
+                return Some(case.is_stopped() || kept.any(|store| case.waits_for(store)));
             };
             let is_early = |store| case.waits_for(store) && after.votes_on(store);
             Some(kept.all(|store| after.peer_on(store).is_some() && !is_early(store)))
@@ -175,7 +184,7 @@ const REPAIRING: [Check<Patrol>; 10] = [
             unwanted.peek()?;
             Some(match repair.change() {
                 Some((_, after)) => unwanted.all(|store| !after.votes_on(store)),
-                None => case.learners().any(|store| case.waits_for(store)),
+                None => case.is_stopped() || case.learners().any(|store| case.waits_for(store)),
             })
         },
     ),
@@ -237,7 +246,9 @@ const REPAIRING: [Check<Patrol>; 10] = [
             } else {
                 !repair.added().is_empty() && repair.removed().iter().all(|&s| case.must_go(s))
             };
-            let may_wait = case.has_learner() || (can_shrink && case.may_be_refused());
+            let may_wait = case.has_learner()
+                || (can_shrink && case.may_be_refused())
+                || (case.is_stopped() && repair.change().is_none());
             (!may_wait && (can_grow || can_shrink)).then_some(is_closer)
         },
     ),
