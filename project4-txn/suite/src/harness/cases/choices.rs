@@ -4,6 +4,7 @@
 //! a *dimension*. The product of a dozen dimensions has millions of cases. So a [`Group`] has only
 //! as many that all values of any two or three dimensions meet in one of them.
 
+use sim::contract::begin_small_case;
 use sim::failure::{Failure, Outcome};
 use sim::rng::Rng;
 
@@ -61,6 +62,7 @@ pub(crate) fn try_all<Case>(
             let mut choices = Choices { picks, sizes: Vec::new() };
             let case = build(&mut choices);
             assert_eq!(choices.sizes, simplest.sizes, "a case has other dimensions than its group");
+            begin_small_case();
             test(case)
         })?;
     }

@@ -6,7 +6,7 @@ use proto::kvrpcpb::{
     Context, GcRequest, PessimisticLockRequest, PessimisticLockResponse,
     PessimisticRollbackRequest, TxnHeartBeatRequest,
 };
-use sim::contract::{Check, Checks};
+use sim::contract::{Check, Checks, begin_small_case};
 use sim::failure::Outcome;
 use sim::rng::Rng;
 
@@ -168,11 +168,15 @@ fn send(
 }
 
 fn run_command(store: &mut Store, case: Case) -> Outcome<Call> {
+    // The order of the command and a waiting request must not depend on the seed.
+    *store.rng() = Rng::new(1);
     let (before, mut usual) = (content().rows(), Vec::new());
     if matches!(case.fault, Some(Fault::WriteWithoutAnswer)) {
         store.reload(&before)?;
         drop(send(store, case.command, None)?);
         usual = Model::of(store.rows()?).rows();
+        // A failure describes only the run with the fault.
+        begin_small_case();
     }
     store.reload(&before)?;
     if case.context.region_id > 0 {
