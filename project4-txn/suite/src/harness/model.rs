@@ -158,6 +158,12 @@ impl Model {
         CommandResult::Ok
     }
 
+    /// Returns true if a commit at `at` would replace a rollback. No run does that with the model's
+    /// ordinary locks, because the oracle does not issue a timestamp twice.
+    fn meets_a_rollback(&self, start: u64, at: u64) -> bool {
+        self.keys.values().any(|key| key.owned_by(start) && key.dead.contains(&at))
+    }
+
     fn commit(&mut self, start: u64, at: u64, keys: &[Vec<u8>]) -> CommandResult {
         let may = |key: &Key| key.owned_by(start) || key.own_commit(start).is_some();
         if !keys.iter().all(|key| may(self.key(key))) {
@@ -306,6 +312,7 @@ pub(crate) fn step(
                 let right = model.prewrite(b"k", start, &kept);
                 (right, said(response.errors.first()), format!("prewrite {start} of {named}"))
             }
+            Command::Commit if model.meets_a_rollback(start, at) => return Ok(()),
             Command::Commit => {
                 let response = store.answered(&commit(start, at, &names))?;
                 let right = model.commit(start, at, &some);
@@ -333,7 +340,8 @@ pub(crate) fn step(
             Command::Resolve => {
                 let primary = model.key(b"k");
                 let commit_ts = primary.own_commit(start).unwrap_or(0);
-                if primary.owned_by(start) || (commit_ts == 0 && !primary.dead.contains(&start)) {
+                let is_open = primary.owned_by(start) || !primary.has_record(start);
+                if is_open || model.meets_a_rollback(start, commit_ts) {
                     return Ok(());
                 }
                 let response = store.answered(&resolve(start, commit_ts))?;

@@ -46,13 +46,13 @@ fn a_reader_matches_the_model(run: &mut World) -> Outcome {
                     Kind::Rollback,
                 ]);
                 if kind != Kind::Rollback {
-                    ts += store.rng().below(3) as u64;
+                    ts += store.rng().below(3).max(1) as u64;
                 }
                 let long = store.rng().chance(30);
                 let len = store.rng().below(4) + if long { 256 } else { 0 };
                 let value = store.rng().bytes(len);
                 let mut write = Write::new(kind, start);
-                write.overlapped = kind != Kind::Rollback && ts > start && store.rng().chance(20);
+                write.overlapped = kind != Kind::Rollback && store.rng().chance(20);
                 if kind == Kind::Put && long {
                     store.load([Row::Value(key.clone(), start, value.clone())])?;
                 } else if kind == Kind::Put {

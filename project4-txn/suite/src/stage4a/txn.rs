@@ -28,10 +28,27 @@ pub(super) fn show_changes(changes: &[Change]) -> String {
     changes.iter().map(one).collect::<Vec<_>>().join(", ")
 }
 
+/// Returns the column family and the engine key of a change.
+pub(super) fn row_of(change: &Change) -> (Cf, &[u8]) {
+    let (Change::Put(cf, key, _) | Change::Delete(cf, key) | Change::DeleteRange(cf, key, _)) =
+        change;
+    (*cf, key)
+}
+
+/// Returns the changes that take effect, in order. A solution may leave out the others.
+fn without_replaced(changes: &[Change]) -> Vec<&Change> {
+    let mut kept: Vec<&Change> = Vec::new();
+    for change in changes {
+        kept.retain(|earlier| row_of(earlier) != row_of(change));
+        kept.push(change);
+    }
+    kept
+}
+
 fn expect(store: &mut Store, start: u64, steps: Vec<Step>, right: &[Change]) -> Outcome {
     let asked = steps.iter().map(show_step).collect::<Vec<_>>().join(", ");
     let seen = store.steps(start, steps)?;
-    if seen == right {
+    if without_replaced(&seen) == without_replaced(right) {
         return Ok(());
     }
     let what = format!("the changes of transaction {start} are wrong ({asked})");
@@ -100,8 +117,9 @@ fn a_record_is_stored_under_its_commit_timestamp(run: &mut World) -> Outcome {
     for write in
         [Write::put(10, b"v"), Write::new(Kind::Delete, 10), Write::new(Kind::Rollback, 10)]
     {
-        let steps = vec![Step::PutWrite(b"k".to_vec(), 15, ByteBuf::from(write.bytes()))];
-        let right = [Change::Put(Cf::Write, version_key(b"k", 15), write.bytes())];
+        let at = if write.kind == Kind::Rollback { 10 } else { 15 };
+        let steps = vec![Step::PutWrite(b"k".to_vec(), at, ByteBuf::from(write.bytes()))];
+        let right = [Change::Put(Cf::Write, version_key(b"k", at), write.bytes())];
         expect(&mut store, 10, steps, &right)?;
     }
     Ok(())

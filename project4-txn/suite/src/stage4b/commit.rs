@@ -7,7 +7,7 @@ use crate::harness::protocol::Txn;
 use crate::harness::rows::{Kind, Lock, Row, Write};
 use crate::harness::world::{
     Brief, Store, TTL, World, commit, committed, delete, expect_ok, expect_rows, get, locked,
-    prewrite, put, rolled_back, show_error, wrong,
+    locked_over_rollbacks, prewrite, put, rolled_back, show_error, wrong,
 };
 
 holes::graded_tests!(Txn);
@@ -282,7 +282,7 @@ fn a_commit_is_after_its_start(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after refused commits", &[locked(b"k", b"k", 10, b"v")])
 }
 
-// graded: 4B after 4B.commit, chapter-4b.md#promises-and-overlaps
+// graded: 4B after 4B.commit, chapter-4b.md#promises-and-overlaps, since 0.1.19
 /// A commit record that replaces a rollback record has a flag for the rollback.
 ///
 /// Transaction 20 was rolled back on this key, and transaction 10 commits at exactly 20. Both
@@ -290,32 +290,27 @@ fn a_commit_is_after_its_start(run: &mut World) -> Outcome {
 /// succeed.
 fn a_commit_preserves_an_overlapped_rollback(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
-    let knowing = Lock { rollbacks: vec![20], ..Lock::put(b"k", 10, TTL, b"v") };
-    for there in [
-        vec![Row::Lock(b"k".to_vec(), knowing)],
-        vec![locked(b"k", b"k", 10, b"v"), rolled_back(b"k", 20)],
-    ] {
-        overlaps_a_rollback(&mut store, &there)?;
-    }
-    Ok(())
+    overlaps_a_rollback(&mut store, &[20])
 }
 
-// graded: 4B after 4B.commit, since 0.1.17, chapter-4b.md#promises-and-overlaps
+// graded: 4B after 4B.commit, since 0.1.19, chapter-4b.md#promises-and-overlaps
 /// A commit record has the flag for a rollback if its timestamp is anywhere in `rollback_ts`.
 ///
 /// Several transactions may have been rolled back while the lock was held.
 fn a_commit_finds_its_timestamp_among_several_rollbacks(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
-    let knowing = Lock { rollbacks: vec![18, 20, 22], ..Lock::put(b"k", 10, TTL, b"v") };
-    overlaps_a_rollback(&mut store, &[Row::Lock(b"k".to_vec(), knowing)])
+    overlaps_a_rollback(&mut store, &[18, 20, 22])
 }
 
-/// Passes if a commit at 20 turns these rows into one record, with the flag for a rollback.
-fn overlaps_a_rollback(store: &mut Store, there: &[Row]) -> Outcome {
-    store.reload(there)?;
+/// Passes if a commit at 20 keeps the rollbacks of these transactions, and that of 20 as a flag.
+fn overlaps_a_rollback(store: &mut Store, starts: &[u64]) -> Outcome {
+    store.reload(&locked_over_rollbacks(starts))?;
     succeed(store, &commit(10, 20, &[b"k"]))?;
     let write = Write { overlapped: true, ..Write::put(10, b"v") };
-    expect_rows(store, "after a commit at 20", &[Row::Write(b"k".to_vec(), 20, write)])
+    let mut right = vec![Row::Write(b"k".to_vec(), 20, write)];
+    right
+        .extend(starts.iter().filter(|start| **start != 20).map(|start| rolled_back(b"k", *start)));
+    expect_rows(store, "after a commit at 20", &right)
 }
 
 // graded: 4B after 4B.commit, chapter-4b.md#commit

@@ -65,7 +65,7 @@ fn no_visible_version_is_ever_collected(run: &mut World) -> Outcome {
             let mut ts = 0;
             while ts < 20 {
                 let start = ts + 1 + store.rng().below(3) as u64;
-                ts = start + store.rng().below(2) as u64;
+                ts = start + 1 + store.rng().below(2) as u64;
                 let row = match store.rng().below(5) {
                     0 => deleted(key, start, ts),
                     1 => {

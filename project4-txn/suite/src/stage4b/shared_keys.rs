@@ -7,8 +7,8 @@ use sim::failure::Outcome;
 use crate::harness::protocol::Txn;
 use crate::harness::rows::{Kind, Lock, Row, Ts, Write, show_rows, text};
 use crate::harness::world::{
-    Brief, Store, TTL, World, commit, committed, expect_ok, expect_rows, locked, ms,
-    prewrite_under, put, rolled_back, wrong,
+    Brief, Store, TTL, World, commit, committed, expect_ok, expect_rows, locked,
+    locked_over_rollbacks, ms, prewrite_under, put, rolled_back, wrong,
 };
 
 holes::graded_tests!(Txn);
@@ -155,18 +155,14 @@ fn a_commit_returns_the_timestamp_of_its_record(run: &mut World) -> Outcome {
     expect_rows(&mut store, "after both commits", &[committed(b"k", 10, 15, b"v")])
 }
 
-// graded: 4B after 4B.commit, since 0.1.17, chapter-4b.md#late-commits
+// graded: 4B after 4B.commit, since 0.1.19, chapter-4b.md#late-commits
 /// A commit of several keys returns the timestamp of the last one, and one of none the request's.
 fn a_commit_returns_the_timestamp_of_its_last_key(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     commits_at(&mut store, "a commit of no keys at 18", &commit(10, 18, &[]), 18)?;
-    let request = commit(10, 18, &[b"a", b"b"]);
-    for (done, open, right) in [(b"a", b"b", 18), (b"b", b"a", 15)] {
-        store.reload(&[committed(done, 10, 15, b"v"), locked(open, b"a", 10, b"v")])?;
-        let what = format!("a commit of a and b at 18, after a commit of {} at 15,", text(done));
-        commits_at(&mut store, &what, &request, right)?;
-    }
-    Ok(())
+    store.load([committed(b"a", 10, 15, b"v"), committed(b"b", 10, 15, b"v")])?;
+    let what = "a commit of a and b at 18, after their commit at 15,";
+    commits_at(&mut store, what, &commit(10, 18, &[b"a", b"b"]), 15)
 }
 
 // graded: 4B after 4B.commit, since 0.1.4, chapter-4b.md#late-commits
@@ -191,7 +187,7 @@ fn a_repeated_commit_ignores_later_transactions(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4B after 4B.commit, since 0.1.4, chapter-4b.md#promises-and-overlaps
+// graded: 4B after 4B.commit, since 0.1.19, chapter-4b.md#promises-and-overlaps
 /// A commit record has the flag for a rollback if and only if there is one at exactly `commit_ts`.
 ///
 /// A wrong flag makes a healthy transaction count as rolled back.
@@ -200,11 +196,9 @@ fn a_repeated_commit_ignores_later_transactions(run: &mut World) -> Outcome {
 fn only_a_rollback_at_the_commit_timestamp_is_overlapped(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for overlapped in [false, true] {
-        let lock = Lock { rollbacks: vec![18, 22], ..Lock::put(b"k", 10, TTL, b"v") };
+        let starts: &[Ts] = if overlapped { &[18, 20, 22] } else { &[18, 22] };
+        store.reload(&locked_over_rollbacks(starts))?;
         let mut right = vec![rolled_back(b"k", 18), rolled_back(b"k", 22)];
-        store.reload(&right)?;
-        store.load([Row::Lock(b"k".to_vec(), lock)])?;
-        store.load(overlapped.then(|| rolled_back(b"k", 20)))?;
         expect_ok("a commit", &store.call(&commit(10, 20, &[b"k"]))?.error)?;
         right.push(Row::Write(b"k".to_vec(), 20, Write { overlapped, ..Write::put(10, b"v") }));
         let others = if overlapped { "18, 20 and 22" } else { "18 and 22" };

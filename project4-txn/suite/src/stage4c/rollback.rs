@@ -347,12 +347,19 @@ fn a_cleanup_leaves_a_live_transaction_alone(run: &mut World) -> Outcome {
         return Err(wrong("the commit_version in the answer to a cleanup", start + 9, seen));
     }
     store.anew()?;
-    let lock =
-        Lock { min_commit: 1, secondaries: Some(Vec::new()), ..Lock::put(b"k", start, 1, b"v") };
+    let lock = Lock {
+        min_commit: start + 1,
+        secondaries: Some(Vec::new()),
+        ..Lock::put(b"k", start, 1, b"v")
+    };
     store.load([Row::Lock(b"k".to_vec(), lock)])?;
     let response = store.call(&ask(u64::MAX))?;
     match response.error {
         Some(error) if error.locked.is_some() => Ok(()),
-        error => Err(wrong("cleanup of async commit", "locked", show_error(error.as_ref()))),
+        None if response.commit_version > 0 => Ok(()),
+        error => {
+            let seen = error.map_or("rolled back".into(), |error| show_error(Some(&error)));
+            Err(wrong("a cleanup of an async commit with all its locks", "no rollback", seen))
+        }
     }
 }

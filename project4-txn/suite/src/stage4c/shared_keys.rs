@@ -6,7 +6,7 @@ use crate::harness::protocol::Txn;
 use crate::harness::rows::{Kind, Lock, Row, Write};
 use crate::harness::world::{
     Call, Responds, Store, TTL, World, check, commit, committed, expect_ok, expect_rows, locked,
-    ms, resolve, rollback, rolled_back, wrong,
+    locked_over_rollbacks, ms, resolve, rollback, rolled_back, wrong,
 };
 
 holes::graded_tests!(Txn);
@@ -95,13 +95,13 @@ fn a_status_check_keeps_an_overlapped_commit(run: &mut World) -> Outcome {
     keeps_the_commit(&mut store, &call, true)
 }
 
-// graded: 4C after 4C.resolve_lock, since 0.1.4, chapter-4c.md#rollbacks-that-overlap
+// graded: 4C after 4C.resolve_lock, since 0.1.19, chapter-4c.md#rollbacks-that-overlap
 /// A resolve keeps both a commit and a rollback that have the same timestamp.
 ///
 /// Hint: `commit_key` and `rollback_key` handle this case.
 fn a_resolve_keeps_overlapped_records(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
-    store.load([locked(b"k", b"p", 10, b"v"), rolled_back(b"k", 20)])?;
+    store.load(locked_over_rollbacks(&[20]))?;
     expect_ok("a resolve", &store.call(&resolve(10, 20))?.error)?;
     let flagged = Row::Write(b"k".to_vec(), 20, Write { overlapped: true, ..Write::put(10, b"v") });
     expect_rows(&mut store, "20 was rolled back, then a resolve committed 10 at 20", &[flagged])?;

@@ -88,7 +88,14 @@ fn ignores_the_lock(run: &mut World, owner: u64) -> Outcome {
             let what = format!("a check of transaction 10 reports the lock of transaction {owner}");
             return Err(wrong(what, "no lock in the answer", info.brief()));
         }
-        if !store.rows()?.contains(&other) {
+        let mut rows = store.rows()?;
+        for row in &mut rows {
+            // The lock may note the rollback.
+            if let Row::Lock(_, lock) = row {
+                lock.rollbacks.retain(|start| *start != 10);
+            }
+        }
+        if !rows.contains(&other) {
             let what = format!("a check of transaction 10 changes the lock of transaction {owner}");
             return Err(wrong(what, "the lock stays as it is", "the lock is changed or gone"));
         }

@@ -62,9 +62,10 @@ fn extreme_times_do_not_expire_a_lock(run: &mut World) -> Outcome {
 }
 
 // graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#special-locks
-/// A status check pushes `min_commit_ts` just above `caller_start_ts`, not above `current_ts`.
+/// A status check pushes `min_commit_ts` above `caller_start_ts`.
 ///
-/// The caller reads at its start. A higher bound would refuse commits without a reason.
+/// The caller reads at its start, so the next timestamp is enough. A bound in the oracle's future
+/// would refuse even a commit with a new timestamp.
 fn a_lock_is_pushed_above_the_start_of_the_caller(run: &mut World) -> Outcome {
     pushes(run, &check_after(1), 11, false)
 }
@@ -79,7 +80,7 @@ fn a_lock_at_the_start_of_the_caller_is_pushed(run: &mut World) -> Outcome {
     pushes(run, &check_after(1), 20, false)
 }
 
-/// Passes if the request raises the primary's `min_commit_ts` to 21, and changes nothing else.
+/// Passes if the request raises the primary's `min_commit_ts` above 20, and changes nothing else.
 fn pushes(
     run: &mut World,
     request: &CheckTxnStatusRequest,
@@ -89,7 +90,13 @@ fn pushes(
     let mut store = Store::in_memory(run)?;
     store.load([primary(min_commit, is_async)])?;
     expect(&mut store, request, (0, TTL, Action::MinCommitTsPushed), "the lock can be pushed")?;
-    expect_rows(&mut store, "after a check by a reader at 20", &[primary(21, is_async)])
+    // TiKV pushes to `current_ts`. Any bound will do that the oracle's next timestamp satisfies.
+    let allowed = 21..=request.current_ts + 1;
+    let bound = match &store.rows()?[..] {
+        [Row::Lock(_, lock)] if allowed.contains(&lock.min_commit) => lock.min_commit,
+        _ => 21,
+    };
+    expect_rows(&mut store, "after a check by a reader at 20", &[primary(bound, is_async)])
 }
 
 // graded: 4C after 4C.check_txn_status, since 0.1.4, chapter-4c.md#special-locks
@@ -128,7 +135,8 @@ fn force_sync_commit_leaves_a_live_lock(run: &mut World) -> Outcome {
     store.load([primary(11, true)])?;
     let request =
         CheckTxnStatusRequest { force_sync_commit: true, caller_start_ts: 0, ..check_after(1) };
-    expect(&mut store, &request, (0, TTL, Action::NoAction), "the lock is 1 ms old")?;
+    let why = "the lock is 1 ms old, and a caller_start_ts of 0 needs no push";
+    expect(&mut store, &request, (0, TTL, Action::NoAction), why)?;
     expect_rows(&mut store, "after the status check", &[primary(11, true)])
 }
 

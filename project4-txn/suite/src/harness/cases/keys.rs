@@ -97,6 +97,20 @@ pub(crate) fn make_async(lock: &mut Lock) {
     }
 }
 
+/// Adds rollbacks that have happened under the key's lock. Each leaves a record and a note. Only an
+/// async commit can meet a rollback at [`COMMIT`], and it always finds both.
+pub(crate) fn add_noted_rollbacks(key: &mut Key, starts: &[Ts]) {
+    let Some(lock) = &mut key.lock else { return };
+    lock.rollbacks = starts.to_vec();
+    key.dead.extend(starts);
+    if key.dead.contains(&COMMIT) {
+        make_async(lock);
+        if !starts.contains(&COMMIT) {
+            lock.rollbacks.push(COMMIT);
+        }
+    }
+}
+
 /// Returns a key with commits in the snapshot of [`START`], and rollbacks of other transactions.
 pub(crate) fn earlier_records(choices: &mut Choices) -> Key {
     let mut key = Key::default();

@@ -4,6 +4,7 @@ use proto::kvrpcpb::KeyError;
 use sim::failure::{Failure, Outcome};
 
 use super::Store;
+use crate::harness::model::Model;
 use crate::harness::rows::{Row, show_rows, text, without_marks};
 
 /// A failure with the broken rule, the expected result and the actual one.
@@ -66,13 +67,30 @@ pub fn expect_ok<'e>(what: &str, errors: impl IntoIterator<Item = &'e KeyError>)
     }
 }
 
-/// Passes if the store holds exactly these rows, in any order.
+/// Removes each note in a lock's `rollback_ts` that is not expected, but true. A rollback may leave
+/// such a note in any lock.
+fn without_optional_notes(mut seen: Vec<Row>, expected: &[Row]) -> Vec<Row> {
+    for row in &mut seen {
+        if let Row::Lock(name, lock) = row
+            && !lock.rollbacks.is_empty()
+        {
+            let model = Model::of(expected.to_vec());
+            let key = model.at(name);
+            let required = key.lock.as_ref().map_or(&[][..], |lock| &lock.rollbacks);
+            lock.rollbacks.retain(|start| required.contains(start) || !key.dead.contains(start));
+        }
+    }
+    seen
+}
+
+/// Passes if the store holds exactly these rows, in any order. The marks of rollback records and
+/// optional notes in locks do not count.
 ///
 /// # Errors
 /// If the store holds other rows. `what` describes the last operation. The failure shows the rows
 /// that differ, and the earlier rows of their first key.
 pub fn expect_rows(store: &mut Store, what: &str, expected: &[Row]) -> Outcome {
-    let seen = store.rows()?;
+    let seen = without_optional_notes(store.rows()?, expected);
     let order = |rows: &[Row]| {
         let mut rows: Vec<(String, Row)> =
             without_marks(rows).into_iter().map(|row| (row.show(), row)).collect();

@@ -116,6 +116,19 @@ pub fn check(primary: &[u8], start: Ts, now: Ts) -> CheckTxnStatusRequest {
     }
 }
 
+/// The async-commit lock of transaction 10 on `k`, and the rollbacks that have happened under it.
+/// Each of them has a record, and a note in the lock.
+pub(crate) fn locked_over_rollbacks(starts: &[Ts]) -> Vec<Row> {
+    let lock = Lock {
+        min_commit: 11,
+        secondaries: Some(Vec::new()),
+        rollbacks: starts.to_vec(),
+        ..Lock::put(b"k", 10, TTL, b"v")
+    };
+    let records = starts.iter().map(|start| rolled_back(b"k", *start));
+    records.chain([Row::Lock(b"k".to_vec(), lock)]).collect()
+}
+
 /// Resolves the locks of a transaction. A `commit` of 0 rolls them back.
 pub fn resolve(start: Ts, commit: Ts) -> ResolveLockRequest {
     ResolveLockRequest { start_version: start, commit_version: commit, ..Default::default() }

@@ -10,7 +10,7 @@ use crate::harness::cases::{Choices, Group, try_all};
 use crate::harness::protocol::{Cf, Change, Step, Txn};
 use crate::harness::rows::{Kind, Lock, Write, lock_key, version_key};
 use crate::harness::world::{Store, TTL, World};
-use crate::stage4a::txn::{show_changes, show_step};
+use crate::stage4a::txn::{row_of, show_changes, show_step};
 
 holes::graded_tests!(Txn);
 
@@ -32,12 +32,6 @@ fn change_of(step: &Step) -> Change {
             Change::Put(Cf::Write, version_key(key, *at), write.to_vec())
         }
     }
-}
-
-fn row_of(change: &Change) -> (Cf, &[u8]) {
-    let (Change::Put(cf, key, _) | Change::Delete(cf, key) | Change::DeleteRange(cf, key, _)) =
-        change;
-    (*cf, key)
 }
 
 impl Call {
@@ -111,7 +105,8 @@ fn one_step(choices: &mut Choices) -> Vec<Step> {
     if lock.kind == Kind::Pessimistic {
         write.kind = Kind::Rollback;
         write.value = is_marked.then(|| b"p".to_vec());
-        at = write.start;
+        write.start = START;
+        at = START;
     } else {
         write.overlapped = is_marked;
         at = at.max(write.start + 1);

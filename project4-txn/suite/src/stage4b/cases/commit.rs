@@ -6,8 +6,8 @@ use sim::contract::Check;
 use sim::failure::Outcome;
 
 use crate::harness::cases::keys::{
-    COMMIT, KEY, NEIGHBOUR, OTHERS, START, any_state, named_keys, other_records, own_lock,
-    own_record, with_lock,
+    COMMIT, KEY, NEIGHBOUR, OTHERS, START, add_noted_rollbacks, any_state, named_keys,
+    other_records, own_lock, own_record, with_lock,
 };
 use crate::harness::cases::{self, Case, Choices, Group, check_all};
 use crate::harness::model::Key;
@@ -122,8 +122,11 @@ const CHECKS: [Check<Call>; 9] = [
         },
     ),
     Check::new("4B.commit", "The response has the timestamp of the last key's commit", |call| {
-        let last = call.request.keys.last().filter(|_| must_succeed(call))?;
-        Some(Some(call.response.commit_version) == call.after.at(last).own_commit(START))
+        // A client commits all keys at one timestamp, so any key may stand for the last one.
+        let keys = &call.request.keys;
+        let mut commits = keys.iter().filter_map(|name| call.after.at(name).own_commit(START));
+        let is_recorded = commits.any(|commit| commit == call.response.commit_version);
+        (must_succeed(call) && !keys.is_empty()).then_some(is_recorded)
     }),
     Check::new("4B.commit", "or the request's if there are no keys.", |call| {
         let is_empty = must_succeed(call) && call.request.keys.is_empty();
@@ -141,8 +144,8 @@ fn locked(choices: &mut Choices) -> Case<CommitRequest> {
     let rollbacks = choices.of::<&[Ts]>(&[&[], &[COMMIT], &[40], &[40, COMMIT, 27]]);
     if let Some(lock) = &mut key.lock {
         lock.min_commit = lock.min_commit.max(min_commit);
-        lock.rollbacks = rollbacks.to_vec();
     }
+    add_noted_rollbacks(&mut key, rollbacks);
     if choices.flag() {
         key.protected =
             key.dead.iter().copied().filter(|at| !key.commits.contains_key(at)).collect();
@@ -154,7 +157,8 @@ fn locked(choices: &mut Choices) -> Case<CommitRequest> {
 fn unlocked(choices: &mut Choices, records: fn(&mut Choices) -> Key) -> Case<CommitRequest> {
     let key = records(choices);
     let key = with_lock(choices, key, &OTHERS);
-    Case::new(key, commit(START, choices.of(&[COMMIT, 25, 45]), &[KEY]))
+    let at = choices.of(&[COMMIT, 25, 45]).max(key.own_commit(START).unwrap_or_default());
+    Case::new(key, commit(START, at, &[KEY]))
 }
 
 /// Returns a commit in a store with two keys. Its timestamp may differ from that of the keys that
@@ -163,7 +167,12 @@ fn several_keys(choices: &mut Choices, times: &[Ts]) -> Case<CommitRequest> {
     let (mut key, neighbour) = (any_state(choices), any_state(choices));
     let min_commit = choices.of(&[0, 40]);
     key.lock.iter_mut().for_each(|lock| lock.min_commit = min_commit);
-    let request = commit(START, choices.of(times), named_keys(choices));
+    let mut request = commit(START, choices.of(times), named_keys(choices));
+    // A retry may come later than the commit on record, but never earlier.
+    let is_retry = key.own_commit(START).or(neighbour.own_commit(START)).is_some();
+    if is_retry && request.commit_version > START {
+        request.commit_version = request.commit_version.max(COMMIT);
+    }
     Case::new(key, request).with(NEIGHBOUR, neighbour)
 }
 
@@ -171,7 +180,7 @@ fn no_keys(choices: &mut Choices) -> Case<CommitRequest> {
     Case::new(any_state(choices), commit(START, choices.of(&[COMMIT, START, 0]), &[]))
 }
 
-// graded: 4B after 4B.commit, chapter-4b.md#commit, since 0.1.18
+// graded: 4B after 4B.commit, chapter-4b.md#commit, since 0.1.19
 /// Every commit keeps the contracts of its three functions, in every small case.
 ///
 /// The test goes through each kind of lock, short histories, one key and two, and commit timestamps

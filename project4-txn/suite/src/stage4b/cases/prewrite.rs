@@ -226,7 +226,8 @@ fn any_request(choices: &mut Choices, value_len: usize) -> PrewriteRequest {
 fn checked(choices: &mut Choices, key: Key) -> Case<PrewriteRequest> {
     let value_len = choices.of(&[1, SHORT_VALUE_MAX + 1]);
     let mut request = any_request(choices, value_len);
-    if choices.flag() {
+    let is_pessimistic = key.own_lock(START).is_some_and(|own| own.for_update > 0);
+    if choices.flag() || is_pessimistic {
         request.for_update_ts = 50;
         request.pessimistic_actions = vec![DoConstraintCheck.into()];
     }
@@ -294,7 +295,7 @@ fn locking(choices: &mut Choices, replaces: bool) -> Case<PrewriteRequest> {
     Case::new(key, request)
 }
 
-// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite, since 0.1.18
+// graded: 4B after 4B.prewrite, chapter-4b.md#prewrite, since 0.1.19
 /// Every prewrite keeps the contracts of `check_optimistic` and `lock`, in every small case.
 ///
 /// The test goes through each kind of lock, short histories, each operation, and short and long

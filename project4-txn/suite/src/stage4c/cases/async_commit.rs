@@ -129,18 +129,18 @@ fn expired(
     let listed: Vec<Vec<u8>> = others.iter().map(|(name, ..)| name.to_vec()).collect();
     primary.lock.iter_mut().for_each(|lock| lock.secondaries = Some(listed.clone()));
     let mut case = Case::new(primary, check(KEY, START, ms(TTL + 1)));
-    // The given search in one region ends at a missing lock, and would not find a commit behind it.
-    let has = |wanted| others.iter().any(|(.., change)| *change == wanted);
-    let hides_commit = has(Change::Committed) && (has(Change::Missing) || has(Change::RolledBack));
-    case.has_regions = choices.flag() || hides_commit;
+    // A secondary is committed before its primary only if all keys had async-commit locks.
+    let is_committed = others.iter().any(|(.., change)| *change == Change::Committed);
+    case.has_regions = choices.flag();
     case.request.context = case.has_regions.then(|| region_context(7));
     for (name, key, change) in others {
-        case = case.with(name, changed(key, change));
+        let is_possible = !is_committed || change == Change::Committed;
+        case = case.with(name, if is_possible { changed(key, change) } else { key });
     }
     case
 }
 
-// graded: 4C after 4C.async_fate, chapter-4c.md#async-commit, since 0.1.18
+// graded: 4C after 4C.async_fate, chapter-4c.md#async-commit, since 0.1.19
 /// The outcome of an async commit follows the table of `async_fate`, in every small case.
 ///
 /// The test goes through up to three secondaries, in one region or in three. Each may have an

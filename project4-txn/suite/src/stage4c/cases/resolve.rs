@@ -7,7 +7,7 @@ use sim::failure::Outcome;
 
 use super::rollback::{is_protected, is_recorded, is_removed};
 use crate::harness::cases::keys::{
-    COMMIT, Intent, KEY, NEIGHBOUR, START, any_state, named_keys, own_lock,
+    COMMIT, Intent, KEY, NEIGHBOUR, START, add_noted_rollbacks, any_state, named_keys, own_lock,
 };
 use crate::harness::cases::{self, Case, Choices, Group, check_all};
 use crate::harness::model::Key;
@@ -129,8 +129,8 @@ fn one_lock(choices: &mut Choices) -> Case<ResolveLockRequest> {
     let rollbacks = choices.of::<&[Ts]>(&[&[], &[COMMIT]]);
     if let Some(lock) = &mut key.lock {
         lock.min_commit = lock.min_commit.max(min_commit);
-        lock.rollbacks = rollbacks.to_vec();
     }
+    add_noted_rollbacks(&mut key, rollbacks);
     Case::new(key, any_request(choices, &[KEY]))
 }
 
@@ -157,7 +157,7 @@ fn several_keys(choices: &mut Choices) -> Case<ResolveLockRequest> {
     Case::new(key, request).with(NEIGHBOUR, neighbour).with(b"z", last)
 }
 
-// graded: 4C after 4C.resolve_lock, chapter-4c.md#resolving, since 0.1.18
+// graded: 4C after 4C.resolve_lock, chapter-4c.md#resolving, since 0.1.19
 /// Every resolve keeps the contract of `resolve_lock`, in every small case.
 ///
 /// The test goes through each kind of lock, both outcomes, one transaction and two, and up to three

@@ -31,12 +31,12 @@ pub(super) fn is_removed(before: &Key, after: &Key, start: Ts) -> bool {
     after.lock.is_none() && after.values.iter().eq(others)
 }
 
-/// Returns whether another transaction's lock and all values stay, apart from a note in an
-/// async-commit lock.
+/// Returns whether another transaction's lock and all values stay, apart from a note of the
+/// rollback.
 pub(super) fn keeps_other_lock(before: &Key, after: &Key) -> bool {
     let without_note = |lock: &Lock| {
         let mut lock = lock.clone();
-        lock.rollbacks.retain(|start| *start != START || lock.secondaries.is_none());
+        lock.rollbacks.retain(|start| *start != START);
         lock
     };
     after.lock.as_ref().map(without_note) == before.lock.as_ref().map(without_note)
@@ -44,12 +44,13 @@ pub(super) fn keeps_other_lock(before: &Key, after: &Key) -> bool {
 }
 
 /// Returns whether an async-commit lock notes the rollback once. A lock that can only commit later
-/// needs no note, but may have one.
+/// needs no note, but may have one. The same holds if another commit has taken the row.
 pub(super) fn is_noted(before: &Key, after: &Key) -> Option<bool> {
     let other = before.other_lock(START).filter(|lock| lock.secondaries.is_some())?;
     let notes = after.lock.iter().flat_map(|lock| &lock.rollbacks);
     let count = notes.filter(|start| **start == START).count();
-    Some(count == 1 || (count == 0 && other.min_commit > START))
+    let is_optional = other.min_commit > START || before.commits.contains_key(&START);
+    Some(count == 1 || (count == 0 && is_optional))
 }
 
 /// Returns whether the rollback of `start` is protected, or `None` if it is only a flag.
@@ -118,7 +119,8 @@ const CHECKS: [Check<Call>; 9] = [
         |call| {
             all_open_keys(call, |name, before, after| {
                 let may_be_primary = before.own_lock(START).is_none_or(|own| own.primary == name);
-                Some(is_protected(after, START)? == may_be_primary)
+                // A needless mark does no harm.
+                is_protected(after, START).filter(|_| may_be_primary)
             })
         },
     ),
@@ -150,7 +152,7 @@ pub(super) fn async_lock_of_another(choices: &mut Choices) -> Key {
     let has_notes = choices.flag();
     if let Some(lock) = &mut key.lock {
         // A pessimistic transaction may prewrite a key without a check for conflicts. So its lock
-        // can lie above a commit at `START`, and still be able to commit there.
+        // can lie above a commit at `START`, without a promise to commit later.
         (lock.for_update, lock.min_commit) = (lock.for_update.min(lock.start), 0);
         make_async(lock);
         if has_notes && lock.secondaries.is_some() {

@@ -29,6 +29,17 @@ pub(super) fn all_locked(client: &mut ClientUnderTest, keys: &[&[u8]]) -> Verdic
     Ok((start, client.one("all keys are locked")?))
 }
 
+/// Returns the only request for a secondary. The client may also repeat the commit of the primary,
+/// which changes nothing.
+pub(super) fn only_secondary(client: &mut ClientUnderTest, primary: &Sent) -> Verdict<Sent> {
+    let mut sent = client.sent();
+    sent.retain(|part| as_commit(part).is_err() || part.keys() != primary.keys());
+    match &sent[..] {
+        [secondary] => Ok(secondary.clone()),
+        _ => Err(wrong("the primary is committed", "one request for the other key", show(&sent))),
+    }
+}
+
 /// The response to a successful commit.
 fn yes(commit: &CommitRequest) -> CommitResponse {
     CommitResponse { commit_version: commit.commit_version, ..Default::default() }
@@ -88,8 +99,9 @@ fn secondaries_are_committed_after_the_call_returns(run: &mut World) -> Verdict 
         keys.extend(part.keys());
     }
     keys.sort();
+    keys.dedup();
     if keys != [b"a".to_vec(), b"b".to_vec(), b"n".to_vec(), b"z".to_vec()] {
-        return Err(wrong("every key is committed once", "a, b, n, z", show(&rest)));
+        return Err(wrong("every key is committed", "a, b, n, z", show(&rest)));
     }
     Ok(())
 }
@@ -104,7 +116,7 @@ fn a_secondary_is_committed_despite_region_errors(run: &mut World) -> Verdict {
     let (start, sent) = all_locked(&mut client, &[b"a", b"n"])?;
     let commit = as_commit(&sent)?.clone();
     client.answer(&sent, &yes(&commit))?;
-    let secondary = client.one("the primary is committed")?;
+    let secondary = only_secondary(&mut client, &sent)?;
     client.done();
     client.begin()?;
     client.lead(2, 1);
@@ -226,6 +238,7 @@ fn all_keys_except_the_primary_are_secondaries(run: &mut World) -> Verdict {
     let mut keys = primary.keys();
     keys.extend(client.sent().iter().flat_map(Sent::keys));
     keys.sort();
+    keys.dedup();
     if keys == [b"a", b"n", b"z"] {
         return Ok(());
     }

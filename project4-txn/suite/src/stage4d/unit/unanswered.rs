@@ -111,7 +111,7 @@ fn the_commit_timestamp_comes_from_the_response(run: &mut World) -> Verdict {
     client.answer(&primary, &CommitResponse { commit_version, ..Default::default() })?;
     let what = format!("the primary was already committed at {commit_version}");
     client.expect(&what, &Outcome::Committed(commit_version))?;
-    let secondary = client.one(&what)?;
+    let secondary = super::commit::only_secondary(&mut client, &primary)?;
     match &secondary.asked {
         StoreRequest::Commit(commit) if commit.commit_version == commit_version => Ok(()),
         _ => Err(wrong(what, "KvCommit of the other key at that timestamp", secondary.brief())),
