@@ -13,7 +13,7 @@ mod show;
 mod trial;
 
 use proto::eraftpb::Message;
-use sim::contract::Checks;
+use sim::contract::{Checks, begin_small_case};
 use sim::failure::Outcome;
 
 pub(crate) use call::place_of;
@@ -117,19 +117,21 @@ impl Case {
 }
 
 /// Continues each of the `starts` with each pair of `steps`. Each triple continues only `copies` of
-/// them, because the whole product is too large.
+/// them, because the whole product is too large. These move on with each pair, so that each start
+/// meets each third step, as long as there are enough pairs.
 pub fn pairs_and_triples(starts: &[Case], steps: &[Step], copies: usize) -> Vec<Case> {
     let mut cases = Vec::new();
-    let mut turns = starts.iter().cycle();
+    let mut pairs = 0;
     for first in steps {
         for second in steps {
             let pair = [first.clone(), second.clone()];
             cases.extend(starts.iter().map(|start| start.then(pair.clone())));
-            for third in steps {
-                for start in turns.by_ref().take(copies) {
+            for (place, third) in steps.iter().enumerate() {
+                for start in starts.iter().cycle().skip(pairs * copies + place).take(copies) {
                     cases.push(start.then(pair.clone()).then([third.clone()]));
                 }
             }
+            pairs += 1;
         }
     }
     cases
@@ -145,12 +147,18 @@ pub fn check_all(run: &mut World, checks: &[Check], cases: Vec<Case>) -> Outcome
 
 /// Works like [`check_all`], in a given environment.
 pub(crate) fn check_all_in(lab: &Lab, checks: &[Check], mut cases: Vec<Case>) -> Outcome {
+    // The cases draw different timeouts, so that a wrong timer does not hide behind one of them.
+    // The seed of the run has no part in that, because it must not change the verdict.
+    for (seed, case) in (1..).zip(&mut cases) {
+        case.setup.config.seed = seed;
+    }
     cases.sort_by_key(Case::size);
     let mut checks = Checks::new(checks);
     let mut subject = None;
     for case in &cases {
+        begin_small_case();
         let node = lab.next_case(subject.take(), case.setup.clone())?;
-        let mut trial = Trial::new(node, case)?;
+        let mut trial = Trial::new(lab, node, case)?;
         let mut judge = |history: &History| checks.judge(history, || history.last().show_result());
         let result = case.steps.iter().try_for_each(|step| trial.take(step, &mut judge));
         result.inspect_err(|_| lab.call_failed(trial.describe()))?;

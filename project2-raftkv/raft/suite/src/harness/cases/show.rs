@@ -127,7 +127,7 @@ impl State {
 }
 
 impl Event {
-    fn show(&self) -> String {
+    pub(super) fn show(&self) -> String {
         match self {
             Event::Message { message: arrived, .. } => message(arrived),
             Event::Campaign => "n1 campaigns".into(),

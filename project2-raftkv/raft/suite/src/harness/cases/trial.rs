@@ -14,7 +14,7 @@ use crate::harness::messages;
 use crate::harness::messages::Packet;
 use crate::harness::protocol::Input;
 use crate::harness::world::disk::Image;
-use crate::harness::world::{Node, ScriptedPeers};
+use crate::harness::world::{Lab, Node, ScriptedPeers};
 
 /// The nodes that are members in some case, or become members.
 const PEERS: [u64; 4] = [2, 3, 4, 5];
@@ -23,6 +23,7 @@ const PEERS: [u64; 4] = [2, 3, 4, 5];
 type Judge<'j> = &'j mut dyn FnMut(&History) -> Outcome;
 
 pub(super) struct Trial<'l, 'c> {
+    lab: &'l Lab<'l>,
     case: &'c Case,
     node: Node<'l>,
     peers: ScriptedPeers,
@@ -41,8 +42,9 @@ pub(super) struct Trial<'l, 'c> {
 }
 
 impl<'l, 'c> Trial<'l, 'c> {
-    pub(super) fn new(mut node: Node<'l>, case: &'c Case) -> Outcome<Self> {
+    pub(super) fn new(lab: &'l Lab<'l>, mut node: Node<'l>, case: &'c Case) -> Outcome<Self> {
         Ok(Trial {
+            lab,
             case,
             peers: ScriptedPeers::like(&case.peers, &PEERS),
             history: History { config: node.config().clone(), calls: Vec::new() },
@@ -143,6 +145,8 @@ impl<'l, 'c> Trial<'l, 'c> {
 
     fn call(&mut self, event: Event, step: &Step) -> Outcome {
         self.current = Some(event.clone());
+        let number = self.history.calls.len() + 1;
+        self.note(|| format!("call {number}: {}", event.show()));
         let refusal = self.input(&event)?.err();
         self.node.advance()?;
         let has_ready = !matches!(step, Step::ArrivesUnwritten(_) | Step::ArrivesUnadvanced(_));
@@ -153,6 +157,10 @@ impl<'l, 'c> Trial<'l, 'c> {
         while has_ready && let Some(ready) = self.take_ready()? {
             readys.push(ready);
             self.node.advance()?;
+        }
+        // The trace shows such a message as sent only after a sync, which a case may never reach.
+        for packet in readys.iter().flat_map(|ready| &ready.taken.persisted_messages) {
+            self.note(|| format!("has a message that waits for the disk: {}", packet.show()));
         }
         let (sent, released) = outputs(&readys);
         for message in &sent {
@@ -170,6 +178,11 @@ impl<'l, 'c> Trial<'l, 'c> {
         self.history.calls.push(call);
         self.current = None;
         Ok(())
+    }
+
+    /// Adds a line about the node to the trace, if one is recorded.
+    fn note(&self, text: impl FnOnce() -> String) {
+        self.lab.tell(|to, now| to.notes(now, self.node.id, text()));
     }
 
     /// Gives the node its input, and returns its answer.

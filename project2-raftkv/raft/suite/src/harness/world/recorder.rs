@@ -155,6 +155,11 @@ impl Recorder {
         }
     }
 
+    /// Records an input or an effect that has no event of its own, such as a tick.
+    pub fn notes(&mut self, now: Option<u64>, n: u64, text: String) {
+        self.line(now, Event::Exchange { n, input: text, effects: Vec::new() });
+    }
+
     pub fn doubled(&mut self, now: Option<u64>, packet: &Packet) {
         self.line(now, Event::Duplicate { id: packet.number });
     }

@@ -4,7 +4,7 @@
 //! snapshot's index.
 
 use proto::eraftpb::Message;
-use sim::contract::{Check, Checks};
+use sim::contract::{Check, Checks, begin_small_case};
 use sim::failure::Outcome;
 
 use crate::harness::hooks::{Driver, Input, Seams, Setting, Tester};
@@ -64,6 +64,7 @@ fn every_small_snapshot_lowers_the_durable_index(run: &mut Tester) -> Outcome {
     let mut node = Driver::start(run, Level::Node, Setup::new(1, 3), &[Setting::RawNode])?;
     let (mut checks, cases) = (Checks::new(&CHECKS), cases());
     for &case in &cases {
+        begin_small_case();
         let Restored { durable, last, commit, index, .. } = case;
         checks.judge(&restore(&mut node, case)?, || {
             format!(
