@@ -56,10 +56,12 @@ impl<S: Storage> Raft<S> {
     /// Handles a tick on a node that is not the leader: counts it, and campaigns when the election
     /// timeout is reached.
     ///
-    /// The timer restarts at each timeout, even if no campaign follows. The campaign is of the
-    /// configured kind, and only `hup` decides whether it is allowed. For example,
-    /// `hup` declines on a node that is not `promotable`. Only on such a node, the timer may also
-    /// run on past its timeout.
+    /// A voter's timer restarts at each timeout, even if no campaign follows. The campaign is of
+    /// the configured kind, and only `hup` decides whether it is allowed.
+    ///
+    /// On a node that is not `promotable`, the timer runs on past its timeout. CheckQuorum (stage
+    /// 2X) would take each restart for a message from the leader, and make the node ignore
+    /// candidates that may need its vote.
     pub(crate) fn tick_election(&mut self) -> Result<()> {
         // BEGIN SOLUTION 2AA.tick
         self.election_elapsed += 1;

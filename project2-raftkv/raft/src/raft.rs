@@ -235,6 +235,8 @@ impl<S: Storage> Raft<S> {
     /// Clears the campaign's state and sends heartbeats at once. `open_term` (stage 2AB) writes the
     /// first entry of the term later. For that, a new leader must set `opening`, and
     /// store the last index of the log in `inherited`.
+    ///
+    /// The election timer restarts, because a leader uses it for CheckQuorum (stage 2X).
     pub(crate) fn become_leader(&mut self) {
         // BEGIN SOLUTION 2AA.become_leader
         debug_assert!(self.role != Role::Follower, "a leader was a candidate before");

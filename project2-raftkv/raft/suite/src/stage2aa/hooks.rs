@@ -48,13 +48,15 @@ fn a_timeout_respects_the_campaign_gate(run: &mut Tester) -> Outcome {
     )
 }
 
-// graded: 2AA after 2AA.tick, chapter-2aa.md#timeouts, since 0.1.17
-/// The election timer restarts at a timeout even if no campaign follows.
+// graded: 2AA after 2AA.tick, chapter-2aa.md#timeouts, since 0.1.19
+/// A voter's election timer restarts at a timeout even if no campaign follows. A learner's runs on.
 ///
 /// Otherwise all nodes that wait for the same change of members campaign as soon as they have
-/// applied it, and split the vote.
+/// applied it, and split the vote. But with CheckQuorum, a learner whose timer restarts ignores
+/// candidates as if its dead leader had spoken. They need its vote if it has missed its promotion.
 ///
-/// Hint: set `election_elapsed` to 0 in `tick_election`, because `hup` may decline.
+/// Hint: set `election_elapsed` to 0 in `tick_election`, because `hup` may decline. Do so only on a
+/// node that is `promotable`.
 fn a_timeout_without_a_campaign_restarts_the_timer(run: &mut Tester) -> Outcome {
     // A correct node may time out in one of two consecutive ticks, but not in both.
     let early = campaigns_when_the_gate_opens(run, 20)?;
@@ -64,7 +66,36 @@ fn a_timeout_without_a_campaign_restarts_the_timer(run: &mut Tester) -> Outcome 
         "a node times out in two consecutive ticks",
         "`election_tick` is 10; in two equal runs, the campaign gate opened after 20 and 21 ticks",
         "both times, n1 campaigned at the very next tick",
-    )
+    )?;
+    a_learners_timer_runs_on(run)
+}
+
+/// Checks that a learner never seems to have heard from a leader that has been silent for a
+/// timeout. This stage has no CheckQuorum, so a promotion shows the timer instead.
+fn a_learners_timer_runs_on(run: &mut Tester) -> Outcome {
+    let mut setup = Setup::of(1, &[2, 3]).learners(&[1]);
+    setup.config.level = Level::Election;
+    let shortest = setup.config.election_tick;
+    let mut node = Driver::start(run, Level::Election, setup.clone(), &[])?;
+    // Each start draws the same timeout, so one of these waits ends exactly with it.
+    for waited in shortest..2 * shortest {
+        node.call(Input::Start(setup.config.clone(), setup.image.to_durable(), Vec::new()))?;
+        node.deliver(heartbeat(2, 1, 5, 0))?;
+        node.ticks(waited)?;
+        node.call(Input::SetVoters(vec![1, 2, 3]))?;
+        node.ticks(shortest - 1)?;
+        // A learner that has forgotten its leader does no harm, whatever its timer says.
+        expect::that(
+            node.status()?.leader == 0,
+            "the election timer of a learner does not run on",
+            format!(
+                "n1 heard nothing for {waited} ticks as a learner, and {} more as a voter",
+                shortest - 1
+            ),
+            format!("it still follows n2, but the longest timeout is {} ticks", 2 * shortest - 1),
+        )?;
+    }
+    Ok(())
 }
 
 /// Returns whether n1 campaigns at the first tick after its gate was closed for `ticks` ticks.

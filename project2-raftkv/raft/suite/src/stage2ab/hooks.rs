@@ -1,10 +1,10 @@
 //! Duties of the replication code that only the seams show in this stage.
 
-use proto::eraftpb::Message;
+use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 
 use crate::harness::hooks::{Driver, Input, Seams, Setting, Tester};
-use crate::harness::messages::{Packet, accepted, append, refused, show_all};
+use crate::harness::messages::{Packet, accepted, append, message, refused, show_all};
 use crate::harness::notation;
 use crate::harness::protocol::{self, Level};
 use crate::harness::world::{Setup, expect};
@@ -185,6 +185,8 @@ fn a_failed_read_of_entries_is_an_error(run: &mut Tester) -> Outcome {
     let term = node.elect()?;
     node.settle()?;
     node.deliver(refused(2, 1, term, 3, (1, 1)))?;
+    // The leader may have sent its probe at once. After this answer, it owes another one.
+    node.deliver(message(MessageType::MsgHeartbeatResponse, 2, 1, term))?;
     let why = "n1 leads, and owes n2 the entries from 2 on";
     node.expect_storage_error(Input::SendAppends, why, |_| false)
 }

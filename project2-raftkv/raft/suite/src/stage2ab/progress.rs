@@ -369,21 +369,20 @@ fn a_long_conflict_is_skipped_in_few_steps(run: &mut World) -> Outcome {
         ])?;
         net.campaign(1)?;
         net.beats(1)?;
-        let appends = net
-            .sent
-            .iter()
-            .filter(|packet| packet.msg.to == 2 && packet.kind() == MessageType::MsgAppend)
-            .count();
+        // Accepted appends do not count, because a leader may send the entries one by one.
+        let answers =
+            net.sent.iter().filter(|packet| packet.kind() == MessageType::MsgAppendResponse);
+        let refusals = answers.filter(|packet| packet.msg.from == 2 && packet.msg.reject).count();
         let log = [leader_log, vec![7]].concat();
         let why = format!(
             "n1 leads with 20 entries of term 1 and 200 of term {ours}; n2 had 200 of term {theirs} instead"
         );
         net.expect_log(2, &log, &why)?;
         expect::that(
-            appends <= 30,
-            "the leader needed more than 30 appends to repair a log",
+            refusals <= 30,
+            "the leader needed more than 30 appends to find where two logs agree",
             why,
-            format!("the leader sent {appends} appends until the logs agreed"),
+            format!("n2 refused {refusals} appends until the logs agreed"),
         )?;
     }
     Ok(())

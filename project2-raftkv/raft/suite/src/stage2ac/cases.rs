@@ -120,7 +120,8 @@ fn of_voters() -> Vec<Case> {
 
 pub(super) fn of_leaders() -> Vec<Case> {
     let mut starts = Vec::new();
-    for group in groups() {
+    // More voters would only add messages of the same kinds to a Ready.
+    for group in groups().into_iter().filter(|group| group.image.conf.voters.len() <= 3) {
         for setup in [group.clone(), group.log(&[1, 1]).commit(1)] {
             let elected = elected(Case::new(setup));
             starts.push(elected.then([Step::Syncs, Step::Answers(2)]));
@@ -144,7 +145,7 @@ pub(super) fn of_leaders() -> Vec<Case> {
     cases
 }
 
-// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready, since 0.1.18
+// graded: 2AC after 2AC.on_persist, chapter-2ac.md#ready, since 0.1.19
 /// Every Ready keeps the contracts of this stage, in every small case.
 ///
 /// The test goes through followers, candidates and leaders, with inputs that arrive while earlier

@@ -107,7 +107,7 @@ fn new_leaders(group: &Setup) -> Vec<Case> {
     leaders
 }
 
-// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed, since 0.1.18
+// graded: 3A after 3A.propose, chapter-3a.md#a-change-is-proposed, since 0.1.19
 /// Every proposed change keeps the contracts, in every small case.
 ///
 /// Changes and writes reach a leader before and after each commit, each applied entry and a second

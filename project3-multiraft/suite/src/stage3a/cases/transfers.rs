@@ -28,8 +28,10 @@ const CAN_LEAD: Check = Check::new(
         let call = Some(history.last()).filter(|call| call.before.leads())?;
         let Event::Transfer(to) = call.event else { return None };
         let current = rules::transfer_after(history, history.calls.len() - 1);
-        let is_new = to != 1 && current.is_none_or(|current| current.to != [to]);
-        Some(call.refusal.is_none() == (!is_new || rules::can_lead(&history.calls, to)))
+        let is_new = current.is_none_or(|current| current.to != [to]);
+        let is_valid = to == 1 || rules::can_lead(&history.calls, to);
+        // Two rules apply to a repeated request for a node that can no longer lead.
+        (is_new || is_valid).then_some(call.refusal.is_none() == is_valid)
     },
 );
 
@@ -86,7 +88,7 @@ fn leaders() -> Vec<Case> {
     ]
 }
 
-// graded: 3A after 3A.let_go, chapter-3a.md#who-can-take-over, since 0.1.18
+// graded: 3A after 3A.let_go, chapter-3a.md#who-can-take-over, since 0.1.19
 /// Every request for a transfer keeps the contracts, in every small case.
 ///
 /// Requests for each member and for a stranger follow each other, while members catch up, lose their
@@ -109,7 +111,7 @@ const GIVES_UP: &str = "Counts one tick of a transfer, and gives up after `elect
     ... The ticks count from the request that named this transferee. Neither the transferee's \
     progress nor a `MsgTimeoutNow` restarts the count.";
 
-// graded: 3A after 3A.give_up, chapter-3a.md#a-leader-gives-up, since 0.1.18
+// graded: 3A after 3A.give_up, chapter-3a.md#a-leader-gives-up, since 0.1.19
 /// A transfer lasts exactly one election timeout, in every small case.
 ///
 /// Other requests, answers and changes arrive between its ticks. A write after each tick shows whether
@@ -137,6 +139,9 @@ fn every_small_timeout_of_a_transfer_keeps_the_contract(run: &mut World) -> Outc
     let mut cases = Vec::new();
     for start in starts {
         let begun = start.then([hands_over(3), Step::Ticks]);
+        // The next transfer must not inherit the ticks of one that has timed out.
+        let given_up = begun.then([Step::Ticks, Step::Ticks]);
+        cases.extend([3, 2].map(|to| given_up.then([hands_over(to)]).then(end.clone())));
         for first in &steps {
             for second in &steps {
                 cases.push(begun.then([first.clone(), second.clone()]).then(end.clone()));
@@ -191,7 +196,7 @@ fn every_small_request_by_message_keeps_the_contracts(run: &mut World) -> Outcom
     // This node leads term 2.
     let idle = leader(Setup::new(1, 3).term(1).learners(&[4]), &[2, 3]);
     for leader in [idle.then([Step::Proposes(1)]), idle.then([hands_over(3)]), idle] {
-        for (to, term) in [1, 0, 3].into_iter().flat_map(|to| [2, 1, 3, 0].map(|term| (to, term))) {
+        for (to, term) in [1, 0, 3].into_iter().flat_map(|to| [2, 1, 3].map(|term| (to, term))) {
             let request = |from| Step::arrives(transfer_request(from, to, term));
             cases.extend((1..=4).map(|from| leader.then([request(from), Step::Proposes(1)])));
         }

@@ -102,7 +102,7 @@ fn single(change: ConfChange) -> ConfChangeV2 {
     joint(ConfChangeTransition::Auto, &[change])
 }
 
-// graded: 3X after 3X.propose, chapter-3a.md#a-joint-change-is-proposed, since 0.1.18
+// graded: 3X after 3X.propose, chapter-3a.md#a-joint-change-is-proposed, since 0.1.19
 /// Every proposed change keeps the contracts, in every small case.
 ///
 /// Changes reach a leader before, in and after a joint configuration, between commits, applied entries
@@ -273,7 +273,7 @@ const LEAVING: [Check; 4] = [
     }),
 ];
 
-// graded: 3X after 3X.auto_leave, chapter-3a.md#a-joint-change-is-proposed, since 0.1.18
+// graded: 3X after 3X.auto_leave, chapter-3a.md#a-joint-change-is-proposed, since 0.1.19
 /// A leader ends a joint configuration as soon as it may, in every small case.
 ///
 /// The leader has proposed the change or inherited it, and stays or goes. Ticks, commits, applied

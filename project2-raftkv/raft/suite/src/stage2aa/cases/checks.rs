@@ -85,7 +85,9 @@ pub(super) const FOLLOWING: [Check; 9] = [
             let is_free = vote == request.from || (vote == 0 && leader == 0);
             let is_up_to_date =
                 (request.log_term, request.index) >= (status.last_term, status.last_index);
-            Some(grants_vote(history.last()) == (is_free && is_up_to_date))
+            // The log was compared when the vote was given, so a second look is optional.
+            let has_choice = vote == request.from && !is_up_to_date;
+            (!has_choice).then(|| grants_vote(history.last()) == (is_free && is_up_to_date))
         },
     ),
     Check::new("2AA.request_vote", "One candidate per term gets the vote.", |history| {
@@ -124,7 +126,7 @@ fn campaigns(call: &Call) -> bool {
         && call.after.status.term > call.before.status.term
 }
 
-/// Returns true if this call must restart the election timer.
+/// Returns true if this call may restart the election timer.
 fn restarts_timer(call: &Call) -> bool {
     let (before, after) = (&call.before.status, &call.after.status);
     (before.term, before.role) != (after.term, after.role)
@@ -167,7 +169,21 @@ fn sends_heartbeat(call: &Call) -> bool {
     call.sent.iter().any(|sent| sent.msg_type() == MessageType::MsgHeartbeat)
 }
 
-pub(super) const ELECTING: [Check; 9] = [
+/// Returns whether a leader's tick has sent heartbeats exactly if an interval ends with it.
+fn beats_when_due(history: &History) -> Option<bool> {
+    let is_leaders_tick = |call: &&Call| call.before.leads() && matches!(call.event, Event::Tick);
+    let call = Some(history.last()).filter(is_leaders_tick)?;
+    let leadership = history.calls.iter().rev().take_while(|call| call.before.leads());
+    let ticks = leadership.filter(is_leaders_tick).count() as u64;
+    let has_members = call.after.status.progress.len() > 1;
+    let is_due = ticks.is_multiple_of(history.config.heartbeat_tick);
+    has_members.then(|| sends_heartbeat(call) == is_due)
+}
+
+const CLEARS_TIMERS: &str = "The leader, both timers, the votes, `opening`, `uncommitted_size` and \
+    the waiting reads are always cleared.";
+
+pub(super) const ELECTING: [Check; 11] = [
     Check::new(
         "2AA.campaign",
         "Becomes a candidate, votes for itself, and asks all other voters. The node \
@@ -212,19 +228,14 @@ pub(super) const ELECTING: [Check; 9] = [
             beats.then(|| reaches(call, MessageType::MsgHeartbeat, &members))
         },
     ),
+    Check::new("2AA.become_follower", CLEARS_TIMERS, |history| {
+        let has_led = history.calls.iter().any(|call| call.before.leads() && !call.after.leads());
+        beats_when_due(history).filter(|_| has_led)
+    }),
     Check::new(
         "2AA.tick",
         "Handles a tick on a leader: sends heartbeats every `heartbeat_tick` ticks.",
-        |history| {
-            let is_leaders_tick =
-                |call: &&Call| call.before.leads() && matches!(call.event, Event::Tick);
-            let call = Some(history.last()).filter(is_leaders_tick)?;
-            let leadership = history.calls.iter().rev().take_while(|call| call.before.leads());
-            let ticks = leadership.filter(is_leaders_tick).count() as u64;
-            let has_members = call.after.status.progress.len() > 1;
-            let is_due = ticks.is_multiple_of(history.config.heartbeat_tick);
-            has_members.then(|| sends_heartbeat(call) == is_due)
-        },
+        beats_when_due,
     ),
     Check::new(
         "2AA.heartbeat",
@@ -240,7 +251,11 @@ pub(super) const ELECTING: [Check; 9] = [
         },
     ),
     Check::new("2AA.request_vote", "A granted vote restarts the election timer.", |history| {
-        waits_after(history, grants_vote)
+        // A repeated yes is still the same vote, so it may leave the timer running.
+        waits_after(history, |call| {
+            let (before, after) = (&call.before.status, &call.after.status);
+            grants_vote(call) && (before.term, before.vote) != (after.term, after.vote)
+        })
     }),
     Check::new(
         "2AA.follow",
@@ -248,11 +263,13 @@ pub(super) const ELECTING: [Check; 9] = [
         |history| waits_after(history, |call| call.arrived(MessageType::MsgHeartbeat).is_some()),
     ),
     Check::new(
-        "2AA.become_follower",
-        "The leader, both timers, the votes, `opening`, `uncommitted_size` and the \
-         waiting reads are always cleared.",
-        |history| waits_after(history, |call| call.after.status.role != call.before.status.role),
+        "2AA.campaign",
+        "Clears the state of the earlier role and votes for itself.",
+        |history| waits_after(history, campaigns),
     ),
+    Check::new("2AA.become_follower", CLEARS_TIMERS, |history| {
+        waits_after(history, |call| call.after.status.term != call.before.status.term)
+    }),
     Check::new(
         "2AA.tick",
         "Counts it, and campaigns when the election timeout is reached. ... A refusal \

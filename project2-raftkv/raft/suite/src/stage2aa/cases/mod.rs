@@ -102,7 +102,29 @@ fn every_small_message_to_a_follower_keeps_the_contracts(run: &mut World) -> Out
     check_all(run, &checks::FOLLOWING, cases)
 }
 
-// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections, since 0.1.18
+/// Returns the cases in which a timer has run before a new term or leadership. A candidate that
+/// loses has no such case: its timer may run on, as in the paper.
+fn with_used_timers() -> Vec<Case> {
+    let wait = || Step::All(vec![Step::Ticks; ELECTION_TICK - 1]);
+    let refused = |term| arrives(&vote(2, 1, term, false));
+    let campaigns = || Step::All(vec![Step::Campaigns, Step::Syncs]);
+    let wins = || Step::All(vec![campaigns(), Step::Answers(2)]);
+    let mut cases = Vec::new();
+    for setup in nodes(2, TERM - 1) {
+        for setup in [setup.clone(), setup.learners(&[3])] {
+            let start = Case::new(setup.with(|config| config.heartbeat_tick = 2));
+            // The shortest case runs first. So a mistake in `reset` is not blamed on its callers.
+            cases.push(start.then([wait(), refused(TERM), wait()]));
+            cases.push(start.then([wait(), campaigns(), wait()]));
+            // This one is longer than those of a first leadership, which find a mistake in `tick`.
+            let deposed = start.then([wins(), wait(), wait(), Step::Ticks, refused(TERM + 1)]);
+            cases.push(deposed.then([wait(), wins(), wait()]));
+        }
+    }
+    cases
+}
+
+// graded: 2AA after 2AA.heartbeat, chapter-2aa.md#elections, since 0.1.19
 /// A node keeps the contracts of its holes in every small election.
 ///
 /// The test goes through the roles, in groups of one to three voters. Messages arrive twice, with
@@ -160,9 +182,6 @@ fn every_small_election_keeps_the_contracts(run: &mut World) -> Outcome {
             }
         }
     }
-    // The cases draw different timeouts, so that a wrong timer does not hide behind one of them.
-    for (seed, case) in (1..).zip(&mut cases) {
-        case.setup.config.seed = seed;
-    }
+    cases.extend(with_used_timers());
     check_all(run, &[&checks::FOLLOWING[..], &checks::ELECTING].concat(), cases)
 }

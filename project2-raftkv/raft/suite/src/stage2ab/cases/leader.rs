@@ -3,7 +3,7 @@
 use proto::eraftpb::{Message, MessageType};
 use sim::failure::Outcome;
 
-use super::leaders::{elected, groups, logs, majority};
+use super::leaders::{elected, groups, is_redundant, logs, majority};
 use crate::harness::cases::{Call, Case, Check, Event, History, Step};
 use crate::harness::cases::{check_all, pairs_and_triples};
 use crate::harness::messages::request_vote;
@@ -121,7 +121,8 @@ const HAS_THE_ENTRIES: Check = Check::new(
         let most = if history.config.max_size_per_msg == 0 { 1 } else { usize::MAX };
         all_appends(history, |call, append| {
             let later = call.after.log.entries.iter().filter(|entry| entry.index > append.index);
-            later.take(most).eq(&append.entries)
+            // An append need not use all of its room.
+            later.take(append.entries.len().clamp(1, most)).eq(&append.entries)
         })
     },
 );
@@ -327,11 +328,11 @@ fn with_limits(mut cases: Vec<Case>) -> Vec<Case> {
     cases
 }
 
-// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication, since 0.1.18
+// graded: 2AB after 2AB.accepted, chapter-2ab.md#replication, since 0.1.19
 /// A leader keeps the contracts of its holes in every small case of proposals, writes and
 /// acknowledgements.
 ///
-/// The test goes through groups of one to three voters, with new, restarted and compacted logs.
+/// The test goes through groups of one to five voters, with new, restarted and compacted logs.
 /// Answers come in order, late and twice.
 ///
 /// Hint: the failure names the hole and the sentence. Follow its last call through your code.
@@ -347,7 +348,7 @@ fn every_small_acknowledgement_keeps_the_contracts(run: &mut World) -> Outcome {
     for voters in [2, 3] {
         // This node leads for the second time, and heartbeats of its first leadership are on their way.
         // All members have its log, because a refusal needs a later hole.
-        let answers = (0..4).flat_map(|_| [Step::Answers(2), Step::Answers(3)]);
+        let answers = (0..4).flat_map(|_| (2..=voters).map(Step::Answers));
         let first =
             elected(Case::new(Setup::new(1, voters))).then([Step::Proposes(3)]).then(answers);
         let deposed = first.then([Step::Ticks, Step::arrives(request_vote(2, 1, 2, (0, 0)))]);
@@ -367,10 +368,11 @@ fn every_small_acknowledgement_keeps_the_contracts(run: &mut World) -> Outcome {
     for case in cases.iter_mut().step_by(3) {
         case.setup.config.max_inflight_msgs = 1;
     }
+    cases.retain(|case| !is_redundant(case));
     check_all(run, &REPLICATING, cases)
 }
 
-// graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.18
+// graded: 2AB after 2AB.refused, chapter-2ab.md#refusals, since 0.1.19
 /// A leader keeps the contracts of its holes in every small case of refusals.
 ///
 /// The followers' logs are shorter than the leader's, or differ from it. Appends overtake each other,

@@ -6,7 +6,7 @@
 use proto::eraftpb::MessageType;
 use sim::failure::Outcome;
 
-use super::leaders::{elected, groups, logs, majority};
+use super::leaders::{elected, groups, is_redundant, logs, majority, majority_answers};
 use crate::harness::cases::{Case, Check, Event, History, State, Step};
 use crate::harness::cases::{check_all, pairs_and_triples};
 use crate::harness::protocol::RaftNode;
@@ -107,11 +107,11 @@ const READING: [Check; 5] = [
     }),
 ];
 
-// graded: 2AB after 2AB.read_index, chapter-2ab.md#reads, since 0.1.18
+// graded: 2AB after 2AB.read_index, chapter-2ab.md#reads, since 0.1.19
 /// A leader keeps the contract of `serve_read` in every small case.
 ///
-/// The test goes through groups of one to three voters, with new, restarted and compacted logs. Reads
-/// come from the leader and from a member, before and after the first commit of the term.
+/// The test goes through groups of one to five voters, with new, restarted and compacted logs.
+/// Reads come from the leader and from a member, before and after the first commit of the term.
 ///
 /// Hint: the failure names the sentence. Follow the call of the read through your code.
 fn every_small_read_keeps_the_contract(run: &mut World) -> Outcome {
@@ -121,7 +121,7 @@ fn every_small_read_keeps_the_contract(run: &mut World) -> Outcome {
         let mut starts = Vec::new();
         for setup in logs(&group) {
             let new = elected(Case::new(setup));
-            let committed = new.then([Step::Syncs, Step::Answers(2)]);
+            let committed = new.then([Step::Syncs, majority_answers(&group)]);
             // A heartbeat from before the read is on its way, and an entry that is about to commit.
             let busy = committed.then([Step::Ticks, Step::Proposes(1), Step::Syncs]);
             starts.extend([new, committed, busy]);
@@ -131,7 +131,10 @@ fn every_small_read_keeps_the_contract(run: &mut World) -> Outcome {
             steps.extend([Step::Reads(2), Step::Answers(2), Step::AnswersNewest(3)]);
         }
         let reads = |case: &Case| case.steps.iter().any(|step| matches!(step, Step::Reads(_)));
-        cases.extend(pairs_and_triples(&starts, &steps, 2).into_iter().filter(reads));
+        // A case of five voters takes the most calls.
+        let copies = if group.image.conf.voters.len() == 5 { 1 } else { 2 };
+        cases.extend(pairs_and_triples(&starts, &steps, copies).into_iter().filter(reads));
     }
+    cases.retain(|case| !is_redundant(case));
     check_all(run, &READING, cases)
 }

@@ -58,8 +58,10 @@ const CHECKS: [Check; 8] = [
         "A snapshot that does not list this node in `voters`, `learners` or `voters_outgoing` \
          changes nothing.",
         |history| {
-            let (call, _) = arrived(history, &Kind::Unlisted)?;
-            Some(keeps_log(call, call.before.status.committed))
+            let (call, (index, term)) = arrived(history, &Kind::Unlisted)?;
+            // Whatever its members are, a snapshot proves that its entries are committed.
+            let only_commits = call.before.log.term(index) == Some(term) && keeps_log(call, index);
+            Some(only_commits || keeps_log(call, call.before.status.committed))
         },
     ),
     Check::new(

@@ -139,7 +139,7 @@ fn every_small_compaction_keeps_the_contract(run: &mut World) -> Outcome {
     check_all(run, &COMPACTING, cases)
 }
 
-// graded: 2CA after 2CA.send_snapshot, chapter-2c.md#snapshots, since 0.1.18
+// graded: 2CA after 2CA.send_snapshot, chapter-2c.md#snapshots, since 0.1.19
 /// A leader keeps the contract of `send_snapshot`, in every small case.
 ///
 /// The member is a voter or a learner, and is behind by one entry or by all. Its answers, the

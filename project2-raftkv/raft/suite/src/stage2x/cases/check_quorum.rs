@@ -60,7 +60,17 @@ pub(super) const IS_NEVER_IGNORED: Check = Check::new(
     },
 );
 
-const CHECKS: [Check; 3] = [
+const CHECKS: [Check; 4] = [
+    Check::new(
+        "2AA.become_leader",
+        "The election timer restarts, because a leader uses it for CheckQuorum (stage 2X).",
+        |history| {
+            let elected = history.calls.iter().rposition(|call| !call.before.leads())?;
+            let (campaign, led) = history.calls.split_at(elected + 1);
+            let is_early = ticks(campaign) > 0 && (1..ELECTION_TICK).contains(&ticks(led));
+            is_early.then(|| history.last().after.leads())
+        },
+    ),
     Check::new(
         "2X.check_quorum",
         "Returns whether a quorum has answered this leader since the last call. Each answer ... \
@@ -96,16 +106,18 @@ fn checking(group: Setup) -> Case {
     }))
 }
 
-fn elected(group: Setup) -> Case {
+/// Returns a leader that has waited this many ticks for its votes.
+fn elected(group: Setup, waited: u64) -> Case {
     let votes = (2..=group.image.conf.voters.len() as u64 / 2 + 1).map(Step::Answers);
-    checking(group).then([Step::Campaigns, Step::Syncs]).then(votes)
+    let wait = (0..waited).map(|_| Step::Ticks);
+    checking(group).then([Step::Campaigns, Step::Syncs]).then(wait).then(votes)
 }
 
 /// Returns leaders to which each set of members answers in each of two election timeouts.
 fn of_leaders() -> Vec<Case> {
     let mut cases = Vec::new();
     for (voters, learners) in [(1, &[2][..]), (2, &[3]), (3, &[4]), (4, &[]), (5, &[])] {
-        let leader = elected(Setup::new(1, voters).learners(learners));
+        let leader = elected(Setup::new(1, voters).learners(learners), 0);
         let others = (voters - 1 + learners.len() as u64).min(3);
         let timeout = |set: u64| {
             let members = (0..others).filter(|bit| set >> bit & 1 == 1);
@@ -119,6 +131,13 @@ fn of_leaders() -> Vec<Case> {
         }
     }
     cases
+}
+
+/// Returns leaders whose election timer has run during the campaign, and which get no answer.
+fn of_late_winners() -> Vec<Case> {
+    let silence = (0..ELECTION_TICK).map(|_| Step::Ticks);
+    let winners = (1..ELECTION_TICK).map(|waited| elected(Setup::new(1, 3), waited));
+    winners.map(|winner| winner.then(silence.clone())).collect()
 }
 
 /// Returns each kind of vote request, from n2 and from n3, of the node's term and of later ones.
@@ -145,12 +164,16 @@ fn of_voters() -> Vec<Case> {
         voter.then([Step::Campaigns, beat.clone()]),
         voter.then([Step::Campaigns]),
         learner.then([beat]),
-        elected(Setup::new(1, 3)),
+        elected(Setup::new(1, 3), 0),
         voter,
     ];
     let mut cases = Vec::new();
     for start in starts {
         for ticks in [0, ELECTION_TICK - 1, ELECTION_TICK] {
+            // The end of a learner's promise depends on `2AA.tick`, whose own stage tests that.
+            if ticks == ELECTION_TICK && start.setup.image.conf.learners.contains(&1) {
+                continue;
+            }
             let later = start.then((0..ticks).map(|_| Step::Ticks));
             cases.extend(requests(TERM).into_iter().map(|it| later.then([it.clone(), it])));
         }
@@ -158,7 +181,7 @@ fn of_voters() -> Vec<Case> {
     cases
 }
 
-// graded: 2X after 2X.check_quorum, chapter-2x.md#checkquorum, since 0.1.18
+// graded: 2X after 2X.check_quorum, chapter-2x.md#checkquorum, since 0.1.19
 /// CheckQuorum keeps its contracts, in every small case.
 ///
 /// Leaders of one to five voters hear from each set of members. Nodes of each role get each kind of
@@ -166,5 +189,5 @@ fn of_voters() -> Vec<Case> {
 ///
 /// Hint: the failure names the sentence. Follow its last call through your code.
 fn every_small_check_of_a_quorum_keeps_the_contracts(run: &mut World) -> Outcome {
-    check_all(run, &CHECKS, [of_leaders(), of_voters()].concat())
+    check_all(run, &CHECKS, [of_leaders(), of_late_winners(), of_voters()].concat())
 }

@@ -129,7 +129,7 @@ fn of_restarted_nodes() -> Vec<Case> {
     cases
 }
 
-// graded: 2X after 2X.lease, chapter-2x.md#leases, since 0.1.18
+// graded: 2X after 2X.lease, chapter-2x.md#leases, since 0.1.19
 /// A lease keeps its contracts, in every small case.
 ///
 /// The answers to heartbeats come early, late, twice and out of order. A read follows at each tick.

@@ -62,9 +62,13 @@ const CHECKS: [Check; 7] = [
          still free. ... A yes carries the term of the request. A no carries the voter's own term.",
         |history| {
             let (call, request) = request(history)?;
-            let is_yes = deserves_yes(call, request);
-            let term = if is_yes { request.term } else { call.before.status.term };
+            let own = &call.before.status;
             let answers = call.sent_to(request.from, RESPONSE);
+            // As in a real vote, a yes may be repeated without a second look at the log.
+            let has_vote = (request.term, request.from) == (own.term, own.vote);
+            let repeats = has_vote && answers.iter().any(|answer| !answer.reject);
+            let is_yes = repeats || deserves_yes(call, request);
+            let term = if is_yes { request.term } else { own.term };
             Some(matches!(answers[..], [answer] if answer.reject != is_yes && answer.term == term))
         },
     ),
@@ -219,7 +223,7 @@ fn of_pre_candidates() -> Vec<Case> {
     cases
 }
 
-// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum, since 0.1.18
+// graded: 2X after 2X.pre_vote, chapter-2x.md#prevote-and-checkquorum, since 0.1.19
 /// Every pre-vote keeps the contracts, in every small case.
 ///
 /// Nodes of each role and vote get requests with each term and log. Pre-candidates in groups of one
