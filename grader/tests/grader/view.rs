@@ -65,6 +65,17 @@ fn two_stories() -> Vec<Line> {
 }
 
 #[test]
+fn the_result_of_a_small_case_is_at_its_last_event() {
+    let violation = Event::Violation {
+        what: "`2AB.propose` breaks its contract in the last call of the case below".into(),
+        facts: ["the contract says: ..".into(), "after that call: n1 leads".into()].into(),
+        ops: Vec::new(),
+    };
+    let case = vec![state(1, Role::Leader, 2, 1, Vec::new()), send(1, 2, 1, "Append"), violation];
+    assert_eq!(cause::find(&lines(case)).facts, [None, Some(1)]);
+}
+
+#[test]
 fn the_cause_is_the_last_event_that_both_facts_depend_on() {
     let points = cause::find(&two_stories());
     // n1 sent to n2 first and then to n3, so both facts depend on the first send.

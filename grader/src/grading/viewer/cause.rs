@@ -13,6 +13,7 @@
 
 use std::collections::BTreeMap;
 
+use sim_base::failure::BREAKS_ITS_CONTRACT;
 use sim_base::trace::{Event, Line};
 
 /// The events to mark in a trace.
@@ -33,6 +34,10 @@ pub fn find(lines: &[Line]) -> Points {
     let Event::Violation { what, facts, ops } = &lines[end].event else {
         return Points::default();
     };
+    // A small case ends with the wrong call, and its first fact quotes a contract.
+    if what.contains(BREAKS_ITS_CONTRACT) {
+        return Points { facts: vec![None, end.checked_sub(1)], cause: None };
+    }
     let nodes = homes(&lines[..end]);
     let mut found: Vec<Option<usize>> =
         facts.iter().map(|fact| event_of(fact, what, &lines[..end], &nodes)).collect();
