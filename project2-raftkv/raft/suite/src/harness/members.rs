@@ -80,13 +80,18 @@ impl From<&ConfChangeV2> for Change {
 }
 
 impl Change {
-    /// Decodes the change in this log entry.
+    /// Decodes the change in this log entry. The end of a joint configuration loses its context,
+    /// because a leader proposes that change itself, and may give it any.
     ///
     /// # Errors
     /// The entry holds no valid change.
     pub fn of(entry: &Entry) -> Outcome<Self> {
         Ok(if entry.entry_type == i32::from(EntryType::EntryConfChangeV2) {
-            Change::Many(decode(&entry.data)?)
+            let mut change: ConfChangeV2 = decode(&entry.data)?;
+            if change.changes.is_empty() {
+                change.context.clear();
+            }
+            Change::Many(change)
         } else {
             Change::One(decode(&entry.data)?)
         })

@@ -45,14 +45,21 @@ fn begins(call: &Call) -> bool {
     (is_asked || !call.receivers(REQUEST).is_empty()) && call.before.log.conf.voters.len() > 1
 }
 
-/// Returns the first answer of each voter that counts for the present pre-campaign.
-fn answers(history: &History) -> BTreeMap<u64, bool> {
+/// Returns the first answer of each voter that counts for the present pre-campaign. Returns `None`
+/// if a yes follows a voter's no: that no may answer an earlier pre-campaign, so either may count.
+fn answers(history: &History) -> Option<BTreeMap<u64, bool>> {
     let term = history.last().before.status.term;
     let since = history.calls.iter().rev().take_while(|call| !begins(call));
     let counts = |answer: &&Message| answer.term == if answer.reject { term } else { term + 1 };
-    let answers = since.filter_map(|call| call.arrived(RESPONSE)).filter(counts);
+    let mut answers = BTreeMap::from([(1, true)]);
     // The answers are in reverse order, so a voter's first one replaces the others.
-    answers.map(|answer| (answer.from, !answer.reject)).chain([(1, true)]).collect()
+    for answer in since.filter_map(|call| call.arrived(RESPONSE)).filter(counts) {
+        let later = answers.insert(answer.from, !answer.reject);
+        if answer.reject && later == Some(true) {
+            return None;
+        }
+    }
+    Some(answers)
 }
 
 const CHECKS: [Check; 7] = [
@@ -124,7 +131,7 @@ const CHECKS: [Check; 7] = [
             let call = history.last();
             let (before, after) = (&call.before.status, &call.after.status);
             call.arrived(RESPONSE).filter(|answer| !answer.reject || answer.term <= before.term)?;
-            let answers = answers(history);
+            let answers = answers(history)?;
             let wanted = if majority(call, |id| answers.get(&id) == Some(&true)) {
                 (Role::Candidate, before.term + 1, 1)
             } else if majority(call, |id| answers.get(&id) != Some(&false)) {
