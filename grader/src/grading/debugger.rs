@@ -26,7 +26,8 @@ use crate::model::holes::{Holes, Spot};
 use crate::model::track;
 use crate::model::workspace::Workspace;
 
-/// The name of [`sim_base::harness::output::begin_small_case`].
+/// The name of [`sim_base::harness::output::begin_small_case`]. The debuggers get it as a pattern,
+/// because a build without line tables has only a longer symbol.
 const CASE_BEGINS: &str = "begin_small_case";
 
 /// Builds the test and returns the commands that run it in a debugger.
@@ -90,7 +91,7 @@ pub fn commands(
 fn gdb(spots: &[Spot], earlier_cases: Option<u64>) -> Vec<String> {
     let mut commands = Vec::new();
     if let Some(count) = earlier_cases {
-        commands.push(format!("break {CASE_BEGINS}"));
+        commands.push(format!("rbreak {CASE_BEGINS}"));
         commands.push(format!("ignore $bpnum {count}"));
         commands.push("run".into());
     }
@@ -115,7 +116,7 @@ fn lldb(spots: &[Spot], earlier_cases: Option<u64>) -> Vec<String> {
 
 /// Returns the command with which lldb stops after this many small cases.
 fn lldb_skips(cases: u64) -> String {
-    format!("breakpoint set --name {CASE_BEGINS} --ignore-count {cases}")
+    format!("breakpoint set --func-regex {CASE_BEGINS} --ignore-count {cases}")
 }
 
 /// Returns a path as one word for this system's shells.
