@@ -93,6 +93,9 @@ pub(crate) fn grade(
             // Ignore errors: a result that cannot be saved is recomputed in the next run.
             let _ = fs::write(&state, serde_json::to_vec(&passed)?);
             let Some(failure) = failure else { break };
+            // The search takes a dozen builds, and an author may already know the cause.
+            let failed = failure.test.map_or("the build", |test| &test.name);
+            eprintln!("\n{what}: {failed} fails. Looking for the solutions that cause it.");
             let refusal = find_refused(&mut planter, round.clone(), failure)?;
             // If the reference fails, the round proves nothing.
             let is_open = |id| !refusal.solutions.is_empty() && !refusal.solutions.contains(id);
