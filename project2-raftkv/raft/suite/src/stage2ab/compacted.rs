@@ -1,7 +1,7 @@
 //! Replication on a log whose beginning is compacted. No test here needs a snapshot.
 
 use proto::eraftpb::{Message, MessageType};
-use sim::failure::Outcome;
+use sim::failure::{Failure, Outcome};
 
 use crate::harness::messages::{append, entries, refused, vote};
 use crate::harness::notation;
@@ -13,6 +13,12 @@ holes::graded_tests!(RaftNode);
 /// Returns n1 of three, with entries of these terms after the compacted entry 8@2.
 fn compacted(terms: &[u64]) -> Setup {
     Setup::new(1, 3).snapshot(8, 2, b"state").log(terms)
+}
+
+/// Returns true if a leader has reached the empty hole that sends a snapshot. That is right, because
+/// it may act on a refusal at once instead of in the next Ready.
+pub(super) fn wants_a_snapshot(failure: &Failure) -> bool {
+    failure.hole() == Some("2CA.send_snapshot")
 }
 
 // graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#the-log, since 0.1.12
@@ -114,11 +120,14 @@ fn a_refusal_may_lead_into_the_compacted_entries(run: &mut World) -> Outcome {
         node.tell(vote(2, 1, 3, true))?;
         let m = refused(2, 1, 3, 8, hint);
         let why = format!("its log is [9@3] after 8@2, and it got {}", notation::message(&m));
-        // The test takes no Ready, which would send the snapshot.
-        node.deliver(&m.into())?;
+        // A Ready would send the snapshot. If that has left at once, the next index may be past it.
+        match node.deliver(&m.into()) {
+            Err(failure) if wants_a_snapshot(&failure) => continue,
+            delivered => delivered?,
+        }
         let next = node.status()?.progress.iter().find(|p| p.0 == 2).map_or(0, |p| p.2);
         expect::that(
-            next <= 8,
+            next <= 8 || node.settle()?.iter().any(|sent| sent.kind() == MessageType::MsgSnapshot),
             "the leader would repeat the append that n2 has just refused",
             why,
             format!("the next index of n2 is {next}, and must be at most 8"),
