@@ -79,15 +79,23 @@ fn a_failing_case_does_not_wait_for_a_random_test_of_an_earlier_hole() {
     let wait = "while !std::path::Path::new(env!(\"CARGO_MANIFEST_DIR\")).join(\"../gate\").exists() \
                 { std::thread::sleep(std::time::Duration::from_millis(20)); }";
     course.inject(LIB, "Store::put", wait);
+    // The time limit would end their wait, too. So each test also records its start.
+    let record = r#"let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../starts");
+        let mut file = std::fs::OpenOptions::new().append(true).open(path).unwrap();
+        std::io::Write::write_all(&mut file, format!("{}\n", test.name).as_bytes()).unwrap();"#;
+    course.inject(TESTS, "grade", record);
+    course.write("starts", "");
     let mut command = course.command(&["1", "--plain", "--jobs", "1"]);
     let mut grade = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(grade.stderr.take().unwrap()).lines().map(Result::unwrap);
     let early: Vec<String> = lines.by_ref().take_while(|l| !l.contains("Ctrl-C stops")).collect();
+    let starts = course.read("starts");
     std::fs::write(&gate, "").unwrap();
     lines.for_each(drop);
     let end = ran(&grade.wait_with_output().unwrap());
     std::fs::remove_file(gate).unwrap();
 
+    assert!(starts.starts_with("stage1::cases") && !starts.contains("last_put"), "{starts}");
     let early = early.join("\n");
     assert!(early.contains("failed: stage1::cases::every_small_key"), "{early}");
     end.ends(1).says("total 2/3").says("failed: stage1::cases::every_small_key");
