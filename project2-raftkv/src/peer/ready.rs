@@ -47,11 +47,12 @@ impl<N: RaftNode> Peer<N> {
         let log_bytes = self.log_bytes + data_bytes(&ready.entries);
         let committed = ready.committed_entries.last().map(|entry| entry.index);
         let changes_log = has_snapshot || ready.hard_state.is_some() || !ready.entries.is_empty();
-        let needs_write = changes_log || !round.log.ops.is_empty();
+        let needs_write = changes_log || round.log.sync || !round.log.ops.is_empty();
         self.take_apart(ready, round)?;
         // A write of the unchanged state for each heartbeat would pile up before a slow disk.
-        if !needs_write && !round.log.sync {
-            round.log.ops.clear();
+        let waits_for_write = |last: &Unpersisted| last.number == number && last.sync;
+        if !needs_write && !self.unpersisted.back().is_some_and(waits_for_write) {
+            round.log = LogBatch::default();
         }
         // A task without entries would cost a commit of the data, even for a heartbeat.
         round.apply.retain(|task| !task.entries.is_empty());
