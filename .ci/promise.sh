@@ -57,8 +57,10 @@ each_release() { # each_release FUNCTION: calls it with each commit, also after 
 type_check() { cargo check --quiet --locked --all-targets --keep-going --message-format short 2>&1 | sed '/: warning: /d'; }
 
 setup.semver-checks() {
-    # It runs for seconds, so more optimization would cost more than it saves.
-    [ -x "$cache/semver-checks-$SEMVER_CHECKS/bin/cargo-semver-checks" ] || CARGO_PROFILE_RELEASE_OPT_LEVEL=1 \
+    [ ! -x "$cache/semver-checks-$SEMVER_CHECKS/bin/cargo-semver-checks" ] || return 0
+    # Its own release profile would cost more time than its short runs can save.
+    CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off \
+        CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 CARGO_PROFILE_RELEASE_DEBUG=false \
         cargo install --locked --root "$cache/semver-checks-$SEMVER_CHECKS" "cargo-semver-checks@$SEMVER_CHECKS"
 }
 
