@@ -53,7 +53,7 @@ use super::portions;
 use super::regions::Regions;
 use super::shortage::Refusal;
 use super::stages::Part;
-use super::tracked::{SkipRollbacks, Tracker};
+use super::tracked::{Skipping, Tracker, Writer};
 use crate::api::{self, TxnApi, respond};
 use crate::workarounds::{Client, repeat_error};
 
@@ -94,7 +94,7 @@ impl<S: Storage> TxnService<S> {
         TxnService { regions: Some(Arc::new(regions)), ..self }
     }
 
-    /// Adds the tracker of the storage, with which readers skip long runs of rollbacks.
+    /// Adds the tracker of the storage, with which readers skip long runs of records.
     #[must_use]
     pub(super) fn with_tracker(self, tracker: Tracker) -> Self {
         TxnService { tracker: Some(tracker), ..self }
@@ -106,24 +106,24 @@ impl<S: Storage> TxnService<S> {
         TxnService { times: Some(times), ..self }
     }
 
-    /// Returns handlers for reads, which see no rollbacks.
-    fn reading(&self) -> TxnApi<SkipRollbacks<S>> {
+    /// Returns handlers for reads, which see only the records that change a value.
+    fn reading(&self) -> TxnApi<Skipping<S>> {
         let tracker = self.tracker.clone();
         self.txn
-            .over(|storage| Arc::new(SkipRollbacks { storage, tracker, own: None, refusal: None }))
+            .over(|storage| Arc::new(Skipping { storage, tracker, writer: None, refusal: None }))
     }
 
-    /// Returns handlers that see no rollbacks except those of the transaction `own`, and refuse the
-    /// writes that the disk has no room for. Do not commit locks with them: such a commit must see
-    /// the rollback that it overlaps.
+    /// Returns handlers that see no rollbacks except those of `writer`, and refuse the writes that
+    /// the disk has no room for. Do not commit locks with them: such a commit must see the rollback
+    /// that it overlaps.
     fn writing(
         &self,
-        own: u64,
+        writer: Writer,
         refusal: impl FnOnce(&Regions) -> Option<Refusal>,
-    ) -> TxnApi<SkipRollbacks<S>> {
-        let (tracker, own) = (self.tracker.clone(), Some(own));
+    ) -> TxnApi<Skipping<S>> {
+        let (tracker, writer) = (self.tracker.clone(), Some(writer));
         let refusal = self.regions.as_deref().and_then(refusal);
-        self.txn.over(|storage| Arc::new(SkipRollbacks { storage, tracker, own, refusal }))
+        self.txn.over(|storage| Arc::new(Skipping { storage, tracker, writer, refusal }))
     }
 
     /// Converts this to a tonic service with our limit for the size of requests.
@@ -282,7 +282,8 @@ impl<S: Storage> Tikv for TxnService<S> {
     async fn kv_prewrite(&self, mut request: Request<PrewriteRequest>) -> Answer<PrewriteResponse> {
         Client::of(&request).lock_checked_keys(request.get_mut());
         let asked = request.get_ref();
-        let txn = self.writing(asked.start_version, |on| Refusal::of_prewrite(on, asked));
+        let txn =
+            self.writing(Writer::at(asked.start_version), |on| Refusal::of_prewrite(on, asked));
         let prewrite = |r| async move { txn.prewrite_as_tikv(r).await };
         self.write(Part::Transactions, request, prewrite).await
     }
@@ -296,7 +297,7 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<BatchRollbackRequest>,
     ) -> Answer<BatchRollbackResponse> {
-        let txn = self.writing(request.get_ref().start_version, Refusal::of_rollback);
+        let txn = self.writing(Writer::at(request.get_ref().start_version), Refusal::of_rollback);
         self.write(Part::Recovery, request, |r| async move { txn.kv_batch_rollback(r).await }).await
     }
 
@@ -304,7 +305,9 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<PessimisticLockRequest>,
     ) -> Answer<PessimisticLockResponse> {
-        let txn = self.writing(request.get_ref().start_version, Refusal::of_locks);
+        let start_ts = request.get_ref().start_version;
+        let oldest_conflict_ts = start_ts.min(request.get_ref().for_update_ts);
+        let txn = self.writing(Writer { start_ts, oldest_conflict_ts }, Refusal::of_locks);
         self.write(Part::Transactions, request, |r| async move { txn.kv_pessimistic_lock(r).await })
             .await
     }

@@ -1,17 +1,18 @@
 //! A storage that tracks the changes of commit records, so that the server can avoid repeated work.
 //!
-//! - **Hot keys.** Each failed transaction leaves a rollback record, which stays until garbage
-//!   collection. A reader would step over all of them to reach the newest commit. So the store
-//!   remembers long *runs* of rollbacks (`runs`), and readers pass each with one seek (`skip`).
+//! - **Hot keys.** Each failed transaction leaves a rollback record, and each one that only locks
+//!   the key leaves a `Lock` record. Both stay until garbage collection, and a reader would step
+//!   over all of them to reach the value. So the store remembers long *runs* of such records
+//!   (`runs`), and readers pass each with one seek (`skip`).
 //! - **Idle regions.** A region without new records has no new garbage. The collector asks for the
 //!   oldest new record ([`Tracker::take_oldest_record`]), and lets the other regions sleep.
 //!
 //! Both rely on one fact: while this store leads a region in one term, all writes of the region go
 //! through [`Tracked`]. Knowledge from one term is never used in another.
 //!
-//! Everything is kept in memory. After a restart or a change of leader, the first reader of a hot
-//! key steps over its rollbacks once. TiKV deletes older rollbacks instead, and must then refuse
-//! every prewrite that started before the newest one.
+//! Everything is kept in memory. After a restart or a change of leader, the first reader and the
+//! first writer of a hot key step over these records once. TiKV deletes older rollbacks instead, and
+//! must then refuse every prewrite that started before the newest one.
 
 mod runs;
 mod skip;
@@ -30,7 +31,7 @@ use crate::TimeStamp;
 use crate::mvcc::key::TXN_PREFIX;
 use crate::mvcc::{Write, WriteKind};
 use runs::Runs;
-pub(super) use skip::SkipRollbacks;
+pub(super) use skip::{Skipping, Writer};
 
 /// One term of one region.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -52,9 +53,25 @@ fn split_version(engine_key: &[u8]) -> Option<(&[u8], TimeStamp)> {
     shared.starts_with(&[TXN_PREFIX]).then_some((shared, ts))
 }
 
-/// Returns true for a rollback record. A damaged record is not one, so its reader reports it.
-fn is_rollback(record: &[u8]) -> bool {
-    Write::parse(record).is_ok_and(|write| write.kind == WriteKind::Rollback)
+/// The records that a run consists of. Each kind has runs of its own.
+#[derive(Clone, Copy)]
+enum Skipped {
+    Rollbacks,
+    /// All records that leave their key's value as it is.
+    RollbacksAndLocks,
+}
+
+impl Skipped {
+    const ALL: [Skipped; 2] = [Skipped::Rollbacks, Skipped::RollbacksAndLocks];
+
+    /// Returns true for a record of this kind. A damaged record has none, so its reader reports it.
+    fn includes(self, record: &[u8]) -> bool {
+        Write::parse(record).is_ok_and(|write| match write.kind {
+            WriteKind::Rollback => true,
+            WriteKind::Lock => matches!(self, Skipped::RollbacksAndLocks),
+            WriteKind::Put | WriteKind::Delete => false,
+        })
+    }
 }
 
 /// The knowledge that a [`Tracked`] storage keeps up to date. Clones share it.
@@ -66,9 +83,18 @@ pub(super) struct Tracker {
 
 #[derive(Default)]
 struct State {
-    runs: Runs,
+    /// The runs of each kind of [`Skipped`].
+    runs: [Runs; 2],
+    /// The number of writes with changes that have ended.
+    clock: u64,
     /// The lowest timestamp among the new records of each region.
     oldest_records: BTreeMap<u64, TimeStamp>,
+}
+
+impl State {
+    fn runs(&mut self, skipped: Skipped) -> &mut Runs {
+        &mut self.runs[skipped as usize]
+    }
 }
 
 impl Tracker {
@@ -116,7 +142,8 @@ impl<S: Storage> Storage for Tracked<S> {
 struct InFlight<'t> {
     tracker: &'t Tracker,
     leadership: Leadership,
-    stripes: Vec<usize>,
+    /// The stripes of its changes, for each kind of [`Skipped`].
+    stripes: [Vec<usize>; 2],
     oldest_record: Option<TimeStamp>,
     /// False if the write may still take effect later.
     is_definite: bool,
@@ -124,37 +151,54 @@ struct InFlight<'t> {
 
 impl<'t> InFlight<'t> {
     fn begin(tracker: &'t Tracker, context: &Context, batch: &[Modify]) -> Self {
-        let (mut stripes, mut oldest_record) = (Vec::new(), None);
-        for modify in batch {
-            match modify {
-                Modify::Put { cf: CF_WRITE, key, value } => {
-                    let Some((_, ts)) = split_version(key) else { continue };
-                    oldest_record = Some(ts.min(oldest_record.unwrap_or(ts)));
-                    if !is_rollback(value) {
-                        stripes.push(tracker.state().runs.begin_change(key));
-                    }
-                }
-                Modify::Delete { cf: CF_WRITE, key } if split_version(key).is_some() => {
-                    stripes.push(tracker.state().runs.begin_change(key));
-                }
-                Modify::DeleteRange { cf: CF_WRITE, range }
-                    if range.start.starts_with(&[TXN_PREFIX]) =>
-                {
-                    stripes.extend(tracker.state().runs.begin_change_of_all());
-                }
-                _ => {}
-            }
-        }
+        let stripes = Skipped::ALL.map(|skipped| begin_changes(tracker, skipped, batch));
+        let timestamps = batch.iter().filter_map(|modify| match modify {
+            Modify::Put { cf: CF_WRITE, key, .. } => split_version(key).map(|(_, ts)| ts),
+            _ => None,
+        });
         let leadership = Leadership { region: region_of(context), term: context.term };
-        InFlight { tracker, leadership, stripes, oldest_record, is_definite: false }
+        InFlight {
+            tracker,
+            leadership,
+            stripes,
+            oldest_record: timestamps.min(),
+            is_definite: false,
+        }
     }
+}
+
+/// Begins the changes that a batch makes to one kind of runs, and returns their stripes.
+fn begin_changes(tracker: &Tracker, skipped: Skipped, batch: &[Modify]) -> Vec<usize> {
+    let mut stripes = Vec::new();
+    for modify in batch {
+        match modify {
+            Modify::Put { cf: CF_WRITE, value, .. } if skipped.includes(value) => {}
+            Modify::Put { cf: CF_WRITE, key, .. } | Modify::Delete { cf: CF_WRITE, key }
+                if split_version(key).is_some() =>
+            {
+                stripes.push(tracker.state().runs(skipped).begin_change(key));
+            }
+            Modify::DeleteRange { cf: CF_WRITE, range }
+                if range.start.starts_with(&[TXN_PREFIX]) =>
+            {
+                stripes.extend(tracker.state().runs(skipped).begin_change_of_all());
+            }
+            _ => {}
+        }
+    }
+    stripes
 }
 
 impl Drop for InFlight<'_> {
     fn drop(&mut self) {
-        if !self.stripes.is_empty() {
+        if self.stripes.iter().any(|stripes| !stripes.is_empty()) {
             let uncertain = (!self.is_definite).then_some(self.leadership);
-            self.tracker.state().runs.end_change(&self.stripes, uncertain);
+            let mut state = self.tracker.state();
+            state.clock += 1;
+            let clock = state.clock;
+            for (runs, stripes) in state.runs.iter_mut().zip(&self.stripes) {
+                runs.end_change(stripes, clock, uncertain);
+            }
         }
         if let Some(ts) = self.oldest_record {
             let mut state = self.tracker.state();

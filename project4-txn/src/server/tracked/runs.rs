@@ -1,8 +1,8 @@
-//! The known *runs*: ranges of one key's records that contain only rollbacks.
+//! The known *runs*: ranges of one key's records that are all of a kind that readers skip.
 //!
 //! A commit can land in the middle of a run, because its timestamp may be older than later
 //! rollbacks. A reader that skipped this commit would return an old value. Three rules prevent
-//! that. A *change* is any write of a record except a new rollback.
+//! that. A *change* is any write of a record, except a new one of the skipped kind.
 //!
 //! - A change removes the run around it, before it goes to the storage.
 //! - A reader adds a run only if its snapshot contains every change of the key that has begun.
@@ -28,12 +28,12 @@ const MAX_RUNS: usize = 4096;
 #[derive(Clone, Copy)]
 pub(super) struct Opened {
     pub(super) leadership: Leadership,
-    /// The value of [`Runs::clock`] before the snapshot was taken.
+    /// The tracker's clock before the snapshot was taken.
     pub(super) clock: u64,
 }
 
 struct Run {
-    /// The engine key of the newest rollback.
+    /// The engine key of the newest record.
     first: Vec<u8>,
     /// The earliest reader that may use the run.
     since: Opened,
@@ -51,10 +51,9 @@ struct Stripe {
 /// The runs of a store. They never overlap.
 #[derive(Default)]
 pub(super) struct Runs {
-    /// The runs, by the engine key of their oldest rollback.
+    /// The runs, by the engine key of their oldest record.
     by_last: BTreeMap<Vec<u8>, Run>,
     stripes: BTreeMap<usize, Stripe>,
-    clock: u64,
 }
 
 fn stripe_of(engine_key: &[u8]) -> usize {
@@ -64,11 +63,6 @@ fn stripe_of(engine_key: &[u8]) -> usize {
 }
 
 impl Runs {
-    /// Returns the number of writes with changes that have ended.
-    pub(super) fn clock(&self) -> u64 {
-        self.clock
-    }
-
     /// Returns the first and last engine key of the run around a record, if the reader may use it.
     pub(super) fn around(&self, record: &[u8], reader: Opened) -> Option<(Vec<u8>, Vec<u8>)> {
         let (last, run) = self.overlapping(record, record)?;
@@ -110,12 +104,16 @@ impl Runs {
     }
 
     /// Ends the changes of one write. `uncertain` is its term if it may still take effect there.
-    pub(super) fn end_change(&mut self, stripes: &[usize], uncertain: Option<Leadership>) {
-        self.clock += 1;
+    pub(super) fn end_change(
+        &mut self,
+        stripes: &[usize],
+        clock: u64,
+        uncertain: Option<Leadership>,
+    ) {
         for &stripe in stripes {
             let stripe = self.stripes.entry(stripe).or_default();
             stripe.in_flight -= 1;
-            stripe.changed = self.clock;
+            stripe.changed = clock;
             if let Some(Leadership { region, term }) = uncertain {
                 let last = stripe.uncertain.entry(region).or_default();
                 *last = term.max(*last);

@@ -1,5 +1,9 @@
-//! A view of a storage without the rollbacks of other transactions. Reads ignore all rollbacks, and
-//! a prewrite looks only for its own. So their commands give the same answers in this view.
+//! A view of a storage without the records that a call would only step over. So its command gives
+//! the same answer in this view.
+//!
+//! - A read needs the value. It sees no rollbacks and no `Lock` records.
+//! - A write also needs its own outcome and its conflicts. It sees its own rollback, and the `Lock`
+//!   records since its start.
 //!
 //! The view has a second job: it refuses the writes of its call that a full disk has no room for.
 //! Only here is the command's batch known, and not yet written. `server/shortage.rs` has the rules.
@@ -13,25 +17,39 @@ use standalone::storage::{Cursor, DynCursor};
 use standalone::{Modify, Result, Storage, StorageReader};
 
 use super::runs::Opened;
-use super::{Leadership, Tracker, is_rollback, region_of, split_version};
+use super::{Leadership, Skipped, Tracker, region_of, split_version};
 use crate::server::shortage::Refusal;
 
-/// The number of rollbacks that a cursor steps over before it adds or extends a run.
+/// The number of records that a cursor steps over before it adds or extends a run.
 pub(super) const LONG_RUN: usize = 32;
 
-/// A storage whose cursors over the records of one key skip rollbacks. It also refuses writes
-/// while the disk is short of space.
-pub(in crate::server) struct SkipRollbacks<S> {
+/// The transaction of a call that writes.
+#[derive(Clone, Copy)]
+pub(in crate::server) struct Writer {
+    pub(in crate::server) start_ts: u64,
+    /// The oldest timestamp at which a commit can be a conflict. It is at most `start_ts`.
+    pub(in crate::server) oldest_conflict_ts: u64,
+}
+
+impl Writer {
+    pub(in crate::server) fn at(start_ts: u64) -> Self {
+        Writer { start_ts, oldest_conflict_ts: start_ts }
+    }
+}
+
+/// A storage whose cursors over the records of one key skip the needless ones. It also refuses
+/// writes while the disk is short of space.
+pub(in crate::server) struct Skipping<S> {
     pub(in crate::server) storage: Arc<S>,
-    /// The tracker of `storage`. Without one, cursors step over every rollback.
+    /// The tracker of `storage`. Without one, cursors step over every record.
     pub(in crate::server) tracker: Option<Tracker>,
-    /// The `start_ts` of the transaction whose rollbacks stay visible.
-    pub(in crate::server) own: Option<u64>,
+    /// `None` for a read.
+    pub(in crate::server) writer: Option<Writer>,
     /// The writes that the disk has no room for.
     pub(in crate::server) refusal: Option<Refusal>,
 }
 
-impl<S: Storage> Storage for SkipRollbacks<S> {
+impl<S: Storage> Storage for Skipping<S> {
     type Reader = SkipReader<S::Reader>;
 
     async fn write(&self, context: &Context, batch: Vec<Modify>) -> Result<()> {
@@ -43,20 +61,20 @@ impl<S: Storage> Storage for SkipRollbacks<S> {
 
     async fn reader(&self, context: &Context) -> Result<Self::Reader> {
         // Read the clock first, so that the snapshot contains all changes up to this value.
-        let clock = self.tracker.as_ref().map_or(0, |tracker| tracker.state().runs.clock());
+        let clock = self.tracker.as_ref().map_or(0, |tracker| tracker.state().clock);
         let reader = self.storage.reader(context).await?;
         let leadership = Leadership { region: region_of(context), term: reader.term() };
         let opened = Opened { leadership, clock };
-        Ok(SkipReader { reader, tracker: self.tracker.clone(), opened, own: self.own })
+        Ok(SkipReader { reader, tracker: self.tracker.clone(), opened, writer: self.writer })
     }
 }
 
-/// The reader of [`SkipRollbacks`].
+/// The reader of [`Skipping`].
 pub(in crate::server) struct SkipReader<R> {
     reader: R,
     tracker: Option<Tracker>,
     opened: Opened,
-    own: Option<u64>,
+    writer: Option<Writer>,
 }
 
 impl<R: StorageReader> StorageReader for SkipReader<R> {
@@ -66,15 +84,13 @@ impl<R: StorageReader> StorageReader for SkipReader<R> {
 
     fn iter_cf(&self, cf: CfName, range: KeyRange, direction: Direction) -> Result<DynCursor> {
         // A scan's cursor over many keys already passes all records of a key with one seek.
-        let Some(shared) = single_key(&range).filter(|_| cf == CF_WRITE) else {
-            return self.reader.iter_cf(cf, range, direction);
-        };
-        let own = self.own.map(|ts| [shared, &(!ts).to_be_bytes()].concat());
+        let skips = cf == CF_WRITE && direction == Direction::Forward && is_single_key(&range);
         let cursor = self.reader.iter_cf(cf, range, direction)?;
-        if direction == Direction::Reverse {
+        if !skips {
             return Ok(cursor);
         }
-        Ok(Box::new(SkipCursor { cursor, tracker: self.tracker.clone(), opened: self.opened, own }))
+        let tracker = self.tracker.clone();
+        Ok(Box::new(SkipCursor { cursor, tracker, opened: self.opened, writer: self.writer }))
     }
 
     fn check_start(&self, range: &KeyRange, direction: Direction) -> Result<()> {
@@ -86,47 +102,67 @@ impl<R: StorageReader> StorageReader for SkipReader<R> {
     }
 }
 
-/// Returns the common prefix of a range from [`key::versions`](crate::mvcc::key::versions), and
-/// `None` for other ranges.
-fn single_key(range: &KeyRange) -> Option<&[u8]> {
-    let (shared, _) = split_version(&range.start)?;
-    let (end, oldest) = split_version(range.end.strip_suffix(&[0])?)?;
-    (shared == end && oldest.is_zero()).then_some(shared)
+/// Returns true for a range from [`key::versions`](crate::mvcc::key::versions).
+fn is_single_key(range: &KeyRange) -> bool {
+    let first = split_version(&range.start);
+    let last = range.end.strip_suffix(&[0]).and_then(split_version);
+    first.zip(last).is_some_and(|((shared, _), (end, oldest))| shared == end && oldest.is_zero())
 }
 
 struct SkipCursor {
     cursor: DynCursor,
     tracker: Option<Tracker>,
     opened: Opened,
-    /// The engine key of the rollback that stays visible.
-    own: Option<Vec<u8>>,
+    writer: Option<Writer>,
 }
 
 impl SkipCursor {
     /// Moves on if the current record is hidden. Returns false if no visible record follows.
     fn settle(&mut self) -> Result<bool> {
-        if !is_rollback(self.cursor.value()) {
-            return Ok(true);
+        if let Some(writer) = self.writer {
+            let may_conflict = |key: &[u8]| {
+                split_version(key).is_some_and(|(_, ts)| ts.get() >= writer.oldest_conflict_ts)
+            };
+            if may_conflict(self.cursor.key()) && !self.pass_other_rollbacks(writer.start_ts)? {
+                return Ok(false);
+            }
+            if may_conflict(self.cursor.key()) {
+                return Ok(true);
+            }
         }
+        self.pass(Skipped::RollbacksAndLocks)
+    }
+
+    /// Moves on to the next commit, or to the rollback at `start_ts` if that comes first. Returns
+    /// false if there is neither.
+    fn pass_other_rollbacks(&mut self, start_ts: u64) -> Result<bool> {
         let from = self.cursor.key().to_vec();
-        let commit = self.pass_rollbacks()?.then(|| self.cursor.key().to_vec());
-        let was_passed = |own: &&Vec<u8>| from <= **own && commit.as_ref().is_none_or(|c| *own < c);
-        let Some(own) = self.own.as_ref().filter(was_passed) else { return Ok(commit.is_some()) };
-        if self.cursor.seek(own)? && self.cursor.key() == &own[..] {
+        let commit = self.pass(Skipped::Rollbacks)?.then(|| self.cursor.key().to_vec());
+        let shared = split_version(&from).map_or(&[][..], |(shared, _)| shared);
+        let own = [shared, &(!start_ts).to_be_bytes()].concat();
+        let was_passed = from <= own && commit.as_ref().is_none_or(|commit| own < *commit);
+        if !was_passed {
+            return Ok(commit.is_some());
+        }
+        if self.cursor.seek(&own)? && self.cursor.key() == &own[..] {
             return Ok(true);
         }
         // Return to the commit, or to the end, which is above all keys with our prefix letter.
         self.cursor.seek(commit.as_deref().unwrap_or(&[u8::MAX]))
     }
 
-    /// Moves from a rollback to the next commit. Returns false if there is none.
-    fn pass_rollbacks(&mut self) -> Result<bool> {
+    /// Moves on while the records are of this kind. Returns false if no other record follows.
+    fn pass(&mut self, skipped: Skipped) -> Result<bool> {
+        if !skipped.includes(self.cursor.value()) {
+            return Ok(true);
+        }
         let (mut first, mut last, mut steps) = (self.cursor.key().to_vec(), Vec::new(), 0);
         let mut there = true;
-        while there && is_rollback(self.cursor.value()) {
-            let (record, tracker) = (self.cursor.key(), self.tracker.as_ref());
-            let run = tracker.and_then(|tracker| tracker.state().runs.around(record, self.opened));
-            if let Some(run) = run {
+        while there && skipped.includes(self.cursor.value()) {
+            let record = self.cursor.key();
+            let around =
+                |tracker: &Tracker| tracker.state().runs(skipped).around(record, self.opened);
+            if let Some(run) = self.tracker.as_ref().and_then(around) {
                 (first, last) = (first.min(run.0), run.1);
                 there = self.cursor.seek(&[&last[..], &[0]].concat())?;
             } else {
@@ -136,7 +172,7 @@ impl SkipCursor {
             steps += 1;
         }
         if let Some(tracker) = self.tracker.as_ref().filter(|_| steps >= LONG_RUN) {
-            tracker.state().runs.add(first, last, self.opened);
+            tracker.state().runs(skipped).add(first, last, self.opened);
         }
         Ok(there)
     }

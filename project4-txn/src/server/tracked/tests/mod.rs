@@ -1,12 +1,17 @@
 //! Tests of hot keys and idle regions, on a storage that counts its readers and cursor moves.
 
+mod histories;
+
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 
-use proto::kvrpcpb::{BatchRollbackRequest, GetRequest, Mutation, PrewriteRequest, ScanRequest};
+use proto::kvrpcpb::{
+    BatchRollbackRequest, GetRequest, Mutation, Op, PessimisticLockRequest, PrewriteRequest,
+    ScanRequest,
+};
 use proto::tikvpb::tikv_server::Tikv as _;
 use standalone::StorageReader;
-use standalone::engine::{CfName, Direction};
+use standalone::engine::{CF_LOCK, CfName, Direction};
 use standalone::keys::KeyRange;
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
@@ -98,6 +103,19 @@ fn commit(ts: u64) -> Vec<Modify> {
     vec![record(ts, &Write::new(WriteKind::Put, (ts - 1).into(), Some(b"value".to_vec())))]
 }
 
+fn pessimistic_lock(start_version: u64, for_update_ts: u64) -> PessimisticLockRequest {
+    let op = Op::PessimisticLock.into();
+    PessimisticLockRequest {
+        mutations: vec![Mutation { op, key: KEY.into(), ..Default::default() }],
+        primary_lock: KEY.into(),
+        start_version,
+        for_update_ts,
+        return_values: true,
+        wait_timeout: -1,
+        ..Default::default()
+    }
+}
+
 async fn write(storage: &impl Storage, batch: Vec<Modify>) {
     storage.write(&Context::default(), batch).await.unwrap();
 }
@@ -122,7 +140,7 @@ impl TestStore {
 
     async fn reader(&self) -> impl StorageReader + use<> {
         let (storage, tracker) = (self.tracked.clone(), Some(self.tracked.tracker.clone()));
-        SkipRollbacks { storage, tracker, own: None, refusal: None }
+        Skipping { storage, tracker, writer: None, refusal: None }
             .reader(&Context::default())
             .await
             .unwrap()
@@ -146,6 +164,8 @@ async fn calls_do_not_slow_down_with_the_number_of_failed_transactions() {
     let store = TestStore::with_rollbacks(100_000).await;
     assert_eq!(newest_commit(&store.reader().await), 5);
     assert_eq!(store.disk.moves.swap(0, Relaxed), 100_001, "the first reader finds the run");
+    assert!(!store.can_prewrite(10).await);
+    assert!(store.disk.moves.swap(0, Relaxed) < 100_100, "the first writer finds its own run");
     // New transactions extend the run, and old ones start in its middle.
     for version in (1..500).flat_map(|n| [1_000_000 + n, 1_000 * n + 1]) {
         let get = GetRequest { key: KEY.into(), version, ..Default::default() };
@@ -165,6 +185,29 @@ async fn calls_do_not_slow_down_with_the_number_of_failed_transactions() {
         store.assert_few_moves("rollback");
         assert!(!store.can_prewrite(version).await, "{version} was rolled back");
         store.assert_few_moves("late prewrite");
+    }
+}
+
+#[tokio::test]
+async fn calls_do_not_slow_down_with_the_number_of_transactions_that_only_lock() {
+    let store = TestStore::with_rollbacks(500).await;
+    let lock = |ts: u64| record(ts, &Write::new(WriteKind::Lock, (ts - 1).into(), None));
+    write(&*store.tracked, (1..=10_000).map(|n| lock(10 * n + 5)).collect()).await;
+    assert_eq!(newest_commit(&store.reader().await), 5);
+    store.disk.moves.store(0, Relaxed);
+    for version in (0..500).map(|n| 1_000_000 + 10 * n) {
+        let get = GetRequest { key: KEY.into(), version, ..Default::default() };
+        assert_eq!(store.service.kv_get(Request::new(get)).await.unwrap().get_ref().value, "value");
+        store.assert_few_moves("get");
+        let scan = ScanRequest { limit: 9, version, ..Default::default() };
+        store.service.kv_scan(Request::new(scan)).await.unwrap();
+        store.assert_few_moves("scan");
+        let get_for_update = Request::new(pessimistic_lock(version, version));
+        let locked = store.service.kv_pessimistic_lock(get_for_update).await.unwrap();
+        assert_eq!(locked.get_ref().values, ["value"]);
+        store.assert_few_moves("pessimistic lock");
+        let unlock = Modify::Delete { cf: CF_LOCK, key: key::lock_key(KEY) };
+        write(&*store.tracked, vec![unlock, lock(version + 1)]).await;
     }
 }
 
