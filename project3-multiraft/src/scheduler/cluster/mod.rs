@@ -5,11 +5,12 @@
 //! half done. For example, checking the epoch of a heartbeat and updating the map are one step.
 //!
 //! The methods are grouped by file: `stores` (also ids and timestamps), `regions`, `split`,
-//! `schedule`, `admin`, `gc` and `restart`.
+//! `schedule`, `majority`, `admin`, `gc` and `restart`.
 
 mod admin;
 mod gc;
 mod invariants;
+mod majority;
 mod presplit;
 mod regions;
 mod restart;

@@ -4,26 +4,18 @@
 //! step. Each tick sends overdue orders again, repairs regions that lack replicas, and balances the
 //! stores.
 //!
-//! # No order takes a working majority from a region
-//!
-//! A voter *works* unless it is down, pending or on a lost store. A region whose working voters are
-//! no majority commits nothing, not even the change that would repair it. So a step that leads from
-//! a working majority to none is refused, whichever scheduler or administrator wants it. A new plan
-//! is checked as a whole, and each step again before it is ordered, because a voter may fail
-//! meanwhile.
-
-use std::collections::BTreeMap;
+//! `majority` decides which steps are safe.
 
 use prost::Message as _;
 use proto::metapb::StoreState;
 
+use super::majority::NO_MAJORITY;
 use super::{Cluster, Influences};
 use crate::scheduler::balance_leader::balance_leader;
 use crate::scheduler::balance_region::balance_region;
 use crate::scheduler::board::Board;
 use crate::scheduler::operator::{Next, Operator, Status};
 use crate::scheduler::proposal::{Change, Kind, Proposal};
-use crate::scheduler::region::{RegionInfo, is_voter};
 use crate::scheduler::replica_checker::check_replicas;
 use crate::scheduler::space::{evict_leader, overfilled};
 use crate::scheduler::step::Step;
@@ -40,10 +32,6 @@ const PREPARED_TIME: Millis = 5 * 60_000;
 
 /// The maximum number of leaders that leave short stores at a time.
 const EVICTIONS: usize = 64;
-
-/// The reason for refusing a step that would stop its region.
-const NO_MAJORITY: &str = "the region would have no working majority, because too many of its voters \
-     are down, pending or on a lost store: wait until they are back, or remove one of those first";
 
 impl Cluster {
     /// Runs the periodic work. Call this about every second. `now` is uptime, which never steps
@@ -265,52 +253,14 @@ impl Cluster {
                     self.operators.end(region, Status::Cancel, "the new store is lost", now);
                 } else if self.takes_majority(info, &[step], now) {
                     self.operators.end(region, Status::Cancel, NO_MAJORITY, now);
-                } else {
+                } else if !self.must_wait(info, step, now) {
                     self.outbox.orders.push(*order);
                 }
             }
         }
     }
 
-    fn is_lost(&self, store: u64, now: Millis) -> bool {
+    pub(super) fn is_lost(&self, store: u64, now: Millis) -> bool {
         self.stores.get(&store).is_none_or(|info| info.is_lost(now, &self.config))
     }
-
-    /// Returns true if the region has a working majority now, and none after one of these steps.
-    fn takes_majority(&self, region: &RegionInfo, steps: &[Step], now: Millis) -> bool {
-        // A peer that does not exist yet has caught up before the plan goes on.
-        let works = |store| {
-            region.peer_on(store).is_none_or(|peer| {
-                !region.is_down(peer.id) && !region.is_pending(peer.id) && !self.is_lost(store, now)
-            })
-        };
-        let peers = region.region.peers.iter().filter(|peer| is_voter(peer));
-        let mut voters: Voters = peers.map(|peer| (peer.store_id, works(peer.store_id))).collect();
-        if !has_majority(&voters) {
-            return false;
-        }
-        steps.iter().any(|&step| {
-            match step {
-                Step::RemovePeer { store } => {
-                    voters.remove(&store);
-                }
-                Step::PromoteLearner { store, .. } => {
-                    voters.insert(store, works(store));
-                }
-                // This peer votes before it has the data.
-                Step::AddPeer { store, .. } => {
-                    voters.entry(store).or_insert(false);
-                }
-                Step::AddLearner { .. } | Step::TransferLeader { .. } => {}
-            }
-            !has_majority(&voters)
-        })
-    }
-}
-
-/// The stores of a region's voters, each with true if its voter works.
-type Voters = BTreeMap<u64, bool>;
-
-fn has_majority(voters: &Voters) -> bool {
-    2 * voters.values().filter(|&&works| works).count() > voters.len()
 }
