@@ -93,6 +93,7 @@ const OWN_FIELDS: &[(&str, &str)] = &[
     ("GetMembersResponse", "overridden_settings"),
     ("StoreStats", "is_short_of_space"),
     ("StoreStats", "reserve"),
+    ("StoreStats", "is_overloaded"),
 ];
 
 /// Our file with the calls for garbage collection that the official Rust client does not know yet.

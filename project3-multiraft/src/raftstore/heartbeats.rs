@@ -10,21 +10,48 @@
 //! For a split, the store asks the scheduler for ids, and then proposes the split with them.
 
 use bytes::Bytes;
-use proto::metapb::{Region, RegionEpoch};
+use proto::metapb::{Peer, Region, RegionEpoch};
 use proto::pdpb;
 use proto::raft_cmdpb::{
     AdminCmdType, AdminRequest, BatchSplitRequest, ChangePeerRequest, RaftRequestHeader,
     SplitRequest, TransferLeaderRequest,
 };
 
+use super::replica::Replica;
 use super::{MultiStore, ToScheduler, keys};
 use crate::membership::MembershipNode;
 
 /// Seconds of silence after which a member is reported as down.
 const DOWN_SECONDS: u64 = 10;
 
+/// The members that a leader's last heartbeat has listed.
+#[derive(Debug, Default)]
+pub(super) struct Reported {
+    pending: Vec<Peer>,
+    down: Vec<Peer>,
+    /// The tick of the clock at which the lists were last found to be true.
+    checked_tick: u64,
+}
+
+impl<N: MembershipNode> Replica<N> {
+    fn member(&self, id: u64) -> Option<Peer> {
+        self.region().peers.iter().find(|peer| peer.id == id).copied()
+    }
+
+    /// Returns the members that lack entries which the log no longer has, and so wait for a
+    /// snapshot. Under load, every member is a few entries behind. If those counted as pending, the
+    /// scheduler would never move anything.
+    fn pending_members(&self) -> Vec<Peer> {
+        let truncated_index = self.peer.node().storage().truncated().index;
+        let members = self.peer.node().members();
+        let behind = members.iter().filter(|member| member.match_index < truncated_index);
+        behind.filter_map(|member| self.member(member.id)).collect()
+    }
+}
+
 impl<N: MembershipNode> MultiStore<N> {
-    /// Sends a heartbeat to the scheduler, if it is time.
+    /// Sends a heartbeat to the scheduler, if it is time. When the ticks of the regions are slow,
+    /// only a heartbeat without news waits for them.
     pub(super) fn tick_heartbeat(&mut self, region: u64) {
         let every = self.config.heartbeat_ticks;
         let Some(replica) = self.replicas.get_mut(&region) else { return };
@@ -32,42 +59,62 @@ impl<N: MembershipNode> MultiStore<N> {
             replica.heartbeat_in = 0;
             return;
         }
-        if replica.heartbeat_in > 0 {
-            replica.heartbeat_in -= 1;
+        let is_due = replica.heartbeat_in == 0;
+        replica.heartbeat_in = replica.heartbeat_in.saturating_sub(1);
+        if !is_due && self.upkeep.clock.ticks - replica.reported.checked_tick <= every {
+            return;
+        }
+
+        let pending_peers = replica.pending_members();
+        let down_peers = self.down_members(region);
+        let Some(replica) = self.replicas.get_mut(&region) else { return };
+        let down: Vec<Peer> = down_peers.iter().filter_map(|stats| stats.peer).collect();
+        let has_news = pending_peers != replica.reported.pending || down != replica.reported.down;
+        replica.reported = Reported {
+            pending: pending_peers.clone(),
+            down,
+            checked_tick: self.upkeep.clock.ticks,
+        };
+        if !is_due && !has_news {
             return;
         }
         replica.heartbeat_in = every;
-        let now = self.now;
-        let status = replica.peer.status();
-        let members = replica.peer.node().members();
-        let here = replica.region().clone();
-        let of = |id: u64| here.peers.iter().find(|peer| peer.id == id).copied();
-        // A member is pending if it lacks entries that the log no longer has: it waits for a
-        // snapshot. Under load, every member is a few entries behind. If those counted as pending,
-        // the scheduler would never move anything.
-        let cut = replica.peer.node().storage().truncated().index;
-        let behind = members.iter().filter(|member| member.match_index < cut);
-        let pending_peers = behind.filter_map(|member| of(member.id)).collect();
-        let others = here.peers.iter().filter(|peer| peer.id != replica.me.id);
-        let mut down_peers = Vec::new();
-        for peer in others {
-            let heard = *replica.heard.entry(peer.id).or_insert(now);
-            let down_seconds = now.saturating_sub(heard) / 1_000_000;
-            if down_seconds >= DOWN_SECONDS && !replica.sleep.excuses(peer.id) {
-                down_peers.push(pdpb::PeerStats { peer: Some(*peer), down_seconds });
-            }
-        }
         let heartbeat = pdpb::RegionHeartbeatRequest {
-            leader: of(replica.me.id),
-            region: Some(here.clone()),
+            leader: replica.member(replica.me.id),
+            region: Some(replica.region().clone()),
             down_peers,
             pending_peers,
             bytes_written: std::mem::take(&mut replica.written),
             approximate_size: replica.size,
-            term: status.term,
+            term: replica.peer.status().term,
             ..Default::default()
         };
         self.to_scheduler.push(ToScheduler::Region(heartbeat));
+    }
+
+    /// Returns the members that have been silent for [`DOWN_SECONDS`], or whose store is absent.
+    ///
+    /// A member's own silence is not enough: it is no fault while the region sleeps, and a new
+    /// leader has only begun to count it.
+    fn down_members(&mut self, region: u64) -> Vec<pdpb::PeerStats> {
+        let Some(replica) = self.replicas.get_mut(&region) else { return Vec::new() };
+        let mut silences = Vec::new();
+        for peer in replica.peer.region().peers.iter().filter(|peer| peer.id != replica.me.id) {
+            let heard = *replica.heard.entry(peer.id).or_insert(self.now);
+            let is_excused = replica.sleep.excuses(peer.id);
+            silences.push((*peer, if is_excused { 0 } else { self.now.saturating_sub(heard) }));
+        }
+        let mut down = Vec::new();
+        for (peer, mut silence) in silences {
+            if self.is_absent(&peer) {
+                silence = silence.max(self.silence_of(peer.store_id) * self.config.tick);
+            }
+            let down_seconds = silence / 1_000_000;
+            if down_seconds >= DOWN_SECONDS {
+                down.push(pdpb::PeerStats { peer: Some(peer), down_seconds });
+            }
+        }
+        down
     }
 
     /// Carries out an operator of the scheduler.

@@ -13,16 +13,14 @@
 //!   a full election timeout before it campaigns, because its last event was a message from its
 //!   leader. In that time it wakes the leader, which it would otherwise replace.
 //! - **Failed leaders are detected per store.** A sleeping follower does not notice that its leader
-//!   has failed. So *stores* send each other liveness messages, one for each pair of stores instead
-//!   of one for each region. If a store is silent for too long, every sleeping region whose leader
-//!   is there wakes.
+//!   has failed. So its store wakes it when the leader's store is silent; see `liveness.rs`.
 //! - **Timers that end something keep running.** A sleeping region releases an unused snapshot,
 //!   repeats the request for a split, and finds out if its peer here was removed.
 //! - **A failed store does not keep regions awake**; see [`absent`].
 
 mod absent;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use proto::eraftpb::MessageType;
 use proto::metapb::Peer as Member;
@@ -36,7 +34,7 @@ use crate::membership::MembershipNode;
 #[derive(Debug, Default)]
 pub(super) struct Sleep {
     asleep: bool,
-    /// Ticks since the last event.
+    /// Ticks of the clock since the last event.
     idle: u64,
     /// On a leader that has asked for sleep: the members that have agreed.
     agreed: Option<BTreeSet<u64>>,
@@ -51,6 +49,10 @@ impl Sleep {
         self.asleep
     }
 
+    pub fn without(&self) -> &[Member] {
+        &self.without
+    }
+
     /// Returns true if this member is silent only because the region sleeps.
     pub fn excuses(&self, member: u64) -> bool {
         self.asleep && !self.without.iter().any(|absent| absent.id == member)
@@ -61,21 +63,21 @@ impl Sleep {
     }
 }
 
-/// The tick at which this store last heard from each other store.
-#[derive(Debug, Default)]
-pub(super) struct Liveness {
-    heard: BTreeMap<u64, u64>,
-}
-
-fn talk(kind: ExtraMessageType) -> ExtraMessage {
+pub(super) fn talk(kind: ExtraMessageType) -> ExtraMessage {
     ExtraMessage { r#type: kind.into(), ..Default::default() }
 }
 
-/// Returns true if a message is an event that keeps a region awake. Heartbeats and their responses
-/// are not.
-fn means_work(message: &RaftMessage) -> bool {
-    let kind = message.message.as_ref().map(proto::eraftpb::Message::msg_type);
-    !matches!(kind, Some(MessageType::MsgHeartbeat | MessageType::MsgHeartbeatResponse))
+/// Returns true if a message wakes its peer, or keeps it awake.
+fn is_event<N: MembershipNode>(message: &RaftMessage, replica: &Replica<N>) -> bool {
+    let Some(message) = &message.message else { return true };
+    match message.msg_type() {
+        MessageType::MsgHeartbeat => replica.sleep.asleep,
+        // Over a slow link, a response is still on its way when its leader falls asleep.
+        MessageType::MsgHeartbeatResponse => {
+            replica.sleep.asleep && message.term != replica.peer.status().term
+        }
+        _ => true,
+    }
 }
 
 /// Returns true if this peer has nothing left to do or to learn.
@@ -113,7 +115,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     pub(super) fn woken_by(&mut self, message: &RaftMessage) {
         let Some(replica) = self.replicas.get_mut(&message.region_id) else { return };
-        if replica.sleep.asleep || means_work(message) {
+        if is_event(message, replica) {
             replica.wake();
         }
         if message.from_peer.is_some_and(|from| from.id == replica.peer.status().leader_id) {
@@ -157,7 +159,7 @@ impl<N: MembershipNode> MultiStore<N> {
             replica.sleep.seen = status.last_index;
             return;
         }
-        replica.sleep.idle += 1;
+        replica.sleep.idle += self.upkeep.clock.stride_ticks;
         // This tick may have sent a heartbeat, which wakes the members that had agreed.
         replica.sleep.agreed = None;
         let members = replica.peer.node().members();
@@ -241,60 +243,6 @@ impl<N: MembershipNode> MultiStore<N> {
         let others: Vec<Member> = replica.region().peers.clone();
         for other in others.into_iter().filter(|other| other.id != me) {
             self.answer(region, other, kind);
-        }
-    }
-
-    pub(super) fn heard_store(&mut self, store: u64) {
-        self.upkeep.liveness.heard.insert(store, self.ticks);
-    }
-
-    /// Exchanges liveness messages with the stores that share sleeping regions with this one. If a
-    /// leader's store is silent for too long, the sleeping regions of that leader wake. A region
-    /// also wakes when an absent member's store is back.
-    pub(super) fn tick_liveness(&mut self) {
-        if self.config.sleep_ticks == 0 {
-            return;
-        }
-        let (mut tell, mut missed) = (BTreeSet::new(), Vec::new());
-        let patience = 2 * self.config.raft.election_tick;
-        for (region, replica) in self.replicas.iter().filter(|(_, replica)| replica.sleep.asleep) {
-            let leader = replica.peer.status().leader_id;
-            if replica.sleep.without.iter().any(|member| !self.is_absent(member)) {
-                missed.push(*region);
-            }
-            for member in &replica.region().peers {
-                if member.id == replica.me.id {
-                    continue;
-                }
-                if leader == replica.me.id {
-                    tell.insert(member.store_id);
-                } else if leader == member.id {
-                    // The leader may have gone on without this store, and waits for a sign of it.
-                    if self.ticks.is_multiple_of(absent::ABSENT_TICKS / 2) {
-                        tell.insert(member.store_id);
-                    }
-                    let heard =
-                        self.upkeep.liveness.heard.entry(member.store_id).or_insert(self.ticks);
-                    if self.ticks - *heard > patience {
-                        missed.push(*region);
-                    }
-                }
-            }
-        }
-        let every = (self.config.raft.election_tick / 2).max(1);
-        if self.ticks.is_multiple_of(every) || self.ticks.is_multiple_of(absent::ABSENT_TICKS / 2) {
-            for store_id in tell {
-                let me = Member { store_id: self.config.store_id, ..Default::default() };
-                self.outbox.push(Effect::Send(Box::new(RaftMessage {
-                    from_peer: Some(me),
-                    to_peer: Some(Member { store_id, ..Default::default() }),
-                    extra_msg: Some(talk(ExtraMessageType::MsgHibernateRequest)),
-                    ..Default::default()
-                })));
-            }
-        }
-        for region in missed {
-            self.wake(region);
         }
     }
 }

@@ -21,7 +21,9 @@
 //! | `heartbeats` | heartbeats of the leaders, and the operators that answer them |
 //! | `sizes` | the scans that measure regions, and the decision to split |
 //! | `handover` | moving all leaders away before the store stops |
+//! | `ticks` | the work of a tick, and the part of it that slows down under overload |
 //! | `idle` | idle regions go to sleep and cost nothing |
+//! | `liveness` | signs of life between stores |
 //! | `budget` | limits for the cached entries and the logs of all regions together |
 //! | `invariants` | the assertions of a server |
 //! | `look` | reports for status pages |
@@ -134,6 +136,7 @@ mod idle;
 mod ids;
 mod invariants;
 pub mod keys;
+mod liveness;
 mod look;
 pub mod map;
 mod open;
@@ -148,6 +151,7 @@ pub mod server;
 mod sizes;
 mod snapshots;
 pub mod split_check;
+mod ticks;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -186,6 +190,7 @@ pub struct MultiStore<N: MembershipNode> {
     config: Config,
     log: Arc<dyn LogStore>,
     now: Micros,
+    /// The ticks of the regions since the start.
     ticks: u64,
 
     // The regions.
@@ -240,7 +245,8 @@ struct Creation<N> {
 #[derive(Default)]
 struct Upkeep {
     budget: Option<Budget>,
-    liveness: idle::Liveness,
+    clock: ticks::Clock,
+    liveness: liveness::Liveness,
     scan_position: sizes::ScanPosition,
     /// True if the cluster holds only raw keys, so that regions split at any key.
     is_raw_only: bool,
@@ -303,42 +309,6 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Sets the current time. Call this before [`poll`](Self::poll), because leases depend on it.
     pub fn set_now(&mut self, now: Micros) {
         self.now = self.now.max(now);
-    }
-
-    /// Handles one tick. Call this once per tick of the consensus nodes; `now` must not go
-    /// backward.
-    ///
-    /// # Errors
-    /// The store is broken: drop it, and open another one from the durable state.
-    pub fn tick(&mut self, now: Micros) -> Result<()> {
-        self.set_now(now);
-        self.ticks += 1;
-        let regions: Vec<u64> = self.replicas.keys().copied().collect();
-        for region in regions {
-            let Some(replica) = self.replicas.get_mut(&region) else { continue };
-            let is_awake = !replica.sleep.asleep();
-            if is_awake {
-                replica.peer.tick(self.now, &mut self.round)?;
-                self.busy.insert(region);
-            }
-            // A timer that ends something also runs in a sleeping region, which may never wake.
-            self.tick_transfers(region);
-            if is_awake {
-                self.truncate_log(region, self.config.gc);
-            }
-            self.tick_heartbeat(region);
-            self.tick_split(region);
-            self.ask_whether_stale(region);
-            if is_awake && self.config.sleep_ticks > 0 {
-                self.wake_leader(region);
-                self.tick_sleep(region);
-                self.sleep_despite_absent_members(region);
-            }
-        }
-        self.tick_liveness();
-        self.tick_budget();
-        self.pipeline().tick();
-        Ok(())
     }
 
     /// Handles a message from another store. The caller has verified the sending store.

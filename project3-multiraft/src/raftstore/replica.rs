@@ -15,6 +15,7 @@ use raftkv::snapshot::{Incoming, Install};
 use raftkv::store::retry_queue::RetryQueue;
 
 use super::admin::RegionAdmin;
+use super::heartbeats::Reported;
 use super::idle::Sleep;
 use super::sizes::Scan;
 use crate::membership::MembershipNode;
@@ -88,6 +89,7 @@ pub(super) struct Replica<N: MembershipNode> {
     pub told: Option<PeerView>,
     /// Ticks until the next heartbeat to the scheduler.
     pub heartbeat_in: u64,
+    pub reported: Reported,
     /// The time at which this peer last heard from each member.
     pub heard: BTreeMap<u64, Micros>,
     pub sleep: Sleep,
@@ -124,6 +126,7 @@ impl<N: MembershipNode> Replica<N> {
             split_at: Vec::new(),
             told: None,
             heartbeat_in: 0,
+            reported: Reported::default(),
             heard: BTreeMap::new(),
             sleep: Sleep::default(),
             leader_may_sleep: false,

@@ -169,7 +169,8 @@ impl<N: MembershipNode> MultiStore<N> {
         let transfer = admin.transfer_leader.unwrap_or_default();
         let first = transfer.peer.into_iter().chain(transfer.peers).map(|peer: Member| peer.id);
         let mut why = Refusal::Invalid("a transfer of leadership must name a peer".into());
-        let patience = self.config.raft.election_tick * self.config.tick;
+        let patience =
+            self.config.raft.election_tick * self.upkeep.clock.stride_ticks * self.config.tick;
         for to in first {
             let heard = replica.heard.get(&to).filter(|_| replica.leads());
             let silent = heard.map_or(0, |heard| self.now.saturating_sub(*heard));

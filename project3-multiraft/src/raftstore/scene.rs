@@ -1,20 +1,26 @@
-//! A store for unit tests. It is the only member of its regions, and has no scheduler.
+//! A store for unit tests. It has no network and no scheduler, and keeps its messages to them.
 
 use std::sync::Arc;
 
 use proto::metapb::{Peer, Region, RegionEpoch};
+use proto::pdpb::RegionHeartbeatRequest;
+use proto::raft_serverpb::RaftMessage;
 use raftkv::log_store::{LogStore, RedbLog};
+use raftkv::peer::Answer;
 use raftkv::store::answer;
 use standalone::engine::{Engine, Options};
 
 use super::keys::encode;
-use super::{Config, Effect, Store};
+use super::{Budget, Config, Effect, Store, ToScheduler};
 use crate::membership::Node;
 
 pub(super) struct Scene {
     pub store: Store,
     pub kv: Engine,
     log: Arc<dyn LogStore>,
+    pub sent: Vec<RaftMessage>,
+    pub reports: Vec<RegionHeartbeatRequest>,
+    pub granted_reads: usize,
 }
 
 pub(super) fn region(id: u64, start: &str, end: &str, version: u64) -> Region {
@@ -28,13 +34,23 @@ pub(super) fn region(id: u64, start: &str, end: &str, version: u64) -> Region {
 }
 
 impl Scene {
-    /// Starts a store, and lets it lead one of its first regions.
-    pub fn leading(region: u64, config: Config) -> Self {
+    fn new(open: impl FnOnce(&Engine, Arc<dyn LogStore>) -> raftkv::Result<Store>) -> Self {
         let memory = || Engine::in_memory(&Options::default()).unwrap();
         let kv = memory();
         let log: Arc<dyn LogStore> = Arc::new(RedbLog::new(memory()));
-        let store = Store::open(&kv, log.clone(), config, Node::new, 0).unwrap();
-        let mut scene = Scene { store, kv, log };
+        let store = open(&kv, log.clone()).unwrap();
+        Scene { store, kv, log, sent: Vec::new(), reports: Vec::new(), granted_reads: 0 }
+    }
+
+    /// Starts a store with a server's settings.
+    pub fn as_server(config: Config) -> Self {
+        let budget = Budget { cache_bytes: 1 << 20, log_bytes: 1 << 20 };
+        Scene::new(|kv, log| Store::open_as_server(kv, log, config, budget, Node::new, 0))
+    }
+
+    /// Starts a store, and lets it lead one of its first regions, which has no other member.
+    pub fn leading(region: u64, config: Config) -> Self {
+        let mut scene = Scene::new(|kv, log| Store::open(kv, log, config, Node::new, 0));
         scene.store.campaign(region).unwrap();
         scene.settle();
         scene
@@ -63,9 +79,18 @@ impl Scene {
                 write.run(&self.kv).unwrap();
                 self.store.kv_written().unwrap();
             }
-            Effect::Answer(given) => answer(given, &self.kv).unwrap(),
+            Effect::Answer(given) => {
+                self.granted_reads += usize::from(matches!(given, Answer::Grant(..)));
+                answer(given, &self.kv).unwrap();
+            }
+            Effect::Send(message) => self.sent.push(*message),
+            Effect::Scheduler(message) => {
+                if let ToScheduler::Region(report) = *message {
+                    self.reports.push(report);
+                }
+            }
             Effect::Job(job) => self.store.job_done(job.run(&self.kv)).unwrap(),
-            _ => {}
+            Effect::Stream(_) => {}
         }
     }
 }

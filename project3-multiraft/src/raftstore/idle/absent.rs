@@ -12,19 +12,7 @@ use proto::raft_serverpb::ExtraMessageType;
 use super::MultiStore;
 use crate::membership::MembershipNode;
 
-/// The ticks of silence after which a store counts as absent.
-pub(super) const ABSENT_TICKS: u64 = 200;
-
 impl<N: MembershipNode> MultiStore<N> {
-    /// Returns the ticks since the last message of a store, or since the start of this one.
-    pub(in crate::raftstore) fn silence_of(&self, store: u64) -> u64 {
-        self.ticks - self.upkeep.liveness.heard.get(&store).unwrap_or(&0)
-    }
-
-    pub(super) fn is_absent(&self, member: &Peer) -> bool {
-        member.store_id != self.config.store_id && self.silence_of(member.store_id) > ABSENT_TICKS
-    }
-
     /// Asks for sleep if only absent members stand in the way. Call this after `tick_sleep`.
     pub(in crate::raftstore) fn sleep_despite_absent_members(&mut self, region: u64) {
         let Some(replica) = self.replicas.get(&region) else { return };

@@ -22,6 +22,7 @@ use super::commits::Commits;
 use super::intake::{Intake, Progress};
 use super::links::Links;
 use super::neighbours::Stores;
+use super::pace::{Pace, Tick};
 use super::pd_client::Reports;
 use super::space::Space;
 use super::status::Metrics;
@@ -29,7 +30,7 @@ use crate::failpoints;
 use crate::raftstore::split_check::measure_raw;
 use crate::raftstore::{Effect, Job, JobDone, PeerReport, Store};
 
-/// Ticks between two updates of the counts.
+/// Ticks between two updates of the counts, and between two checks of the invariants.
 const TOLD_TICKS: u64 = 10;
 
 /// The inputs that only a store with many regions has.
@@ -61,6 +62,7 @@ pub(super) struct Counts {
     /// The snapshots that are being sent.
     pub(super) sending: usize,
     pub(super) is_stuck: bool,
+    pub(super) is_overloaded: bool,
     pub(super) level: Option<Shortage>,
     /// The reserve of disk space, in bytes.
     pub(super) reserve: u64,
@@ -83,7 +85,7 @@ pub(super) struct Driver {
     pub(super) had_reader: bool,
     pub(super) counts: watch::Sender<Counts>,
     pub(super) links: Links,
-    pub(super) ticks: u64,
+    pub(super) pace: Pace,
     /// True if a step of a transaction has arrived since the last early commit.
     pub(super) expects_reader: bool,
     /// Signals that the store must hand over its leaderships.
@@ -141,19 +143,34 @@ impl Driver {
     }
 
     fn tick(&mut self, now: Micros) -> Result<()> {
-        let mut receivers = self.executor.tick()?;
+        let receivers = self.executor.tick()?;
         let sending = receivers.len();
+        self.store.tick_clock(now);
+        if self.pace.is_due(now) {
+            self.tick_regions(receivers, now)?;
+        }
+        self.tick_space();
+        let duties = self.stopping.is_stopped().then(|| self.store.hand_over_all());
+        if duties.is_some() || self.store.upkeep.clock.ticks.is_multiple_of(TOLD_TICKS) {
+            self.count(sending, duties);
+        }
+        Ok(())
+    }
+
+    /// Ticks the regions, and lets the pace know the cost. `receivers` get snapshots.
+    fn tick_regions(&mut self, mut receivers: Vec<u64>, now: Micros) -> Result<()> {
         receivers.dedup();
         for to in receivers {
             self.store.snapshot_progress(to);
         }
-        self.store.tick(now)?;
-        self.tick_space();
-        self.ticks += 1;
-        let duties = self.stopping.is_stopped().then(|| self.store.hand_over_all());
-        if duties.is_some() || self.ticks.is_multiple_of(TOLD_TICKS) {
+        let began = Instant::now();
+        self.store.tick_regions()?;
+        let took = began.elapsed().as_micros().try_into().unwrap_or(0);
+        // A tick leaves each awake region busy.
+        let (regions, awake) = (self.store.replicas.len(), self.store.busy.len());
+        self.pace.record(Tick { began: now, took, regions, awake });
+        if self.store.ticks.is_multiple_of(TOLD_TICKS) {
             self.store.check_invariants();
-            self.count(sending, duties);
         }
         Ok(())
     }
@@ -197,6 +214,8 @@ impl Driver {
         let snapshots = self.metrics.snapshots.with_label_values(&["sending"]);
         snapshots.set(i64::try_from(sending).unwrap_or(i64::MAX));
         let mut counts = Counts { waiting, sending, is_stuck, duties, ..Counts::default() };
+        counts.is_overloaded = self.pace.is_overloaded();
+        self.metrics.overloaded.set(counts.is_overloaded.into());
         counts.level = self.space.room.level;
         counts.reserve = self.space.reserve;
         self.metrics.short.set(counts.level.is_some().into());

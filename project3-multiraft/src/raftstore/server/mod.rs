@@ -16,6 +16,7 @@
 //! - `driver`: passes inputs to the store and carries out its effects. The loop, the log writer,
 //!   the transport and the service between stores are project 2's (`raftkv::server`). They do not
 //!   depend on the number of regions.
+//! - `pace`: slows the ticks of the regions while the store cannot keep up with them.
 //! - `neighbours`: the addresses of other stores, and the check that they belong to the cluster.
 //! - `pd`: the connection to the scheduler, which checks every answer.
 //! - `pd_client`: heartbeats to the scheduler, and its operators.
@@ -50,6 +51,7 @@ mod leader;
 mod leave;
 mod links;
 mod neighbours;
+mod pace;
 mod pd;
 mod pd_client;
 pub(crate) mod record;
@@ -64,6 +66,7 @@ pub use config::{Flags, Options, Settings};
 pub use driver::{Inputs, Order};
 pub use identity::reserve_id;
 pub use links::Links;
+pub use pace::WAY_OUT_OF_OVERLOAD;
 pub use pd::{Pd, PdAnswer, PdError};
 pub use space::{WAY_OUT, way_out_when_full};
 pub use start::{Clients, Handles, Served, StoreServer};

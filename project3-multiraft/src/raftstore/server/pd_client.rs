@@ -160,8 +160,9 @@ pub(super) async fn live(
         if silent_beats == BLOCKED_BEATS {
             tracing::error!("the store's loop is stuck, so other stores take over: check the disk");
         }
-        let Counts { regions, sending, is_stuck, level, reserve, unsplittable, .. } =
-            *counts.borrow_and_update();
+        let Counts {
+            regions, sending, is_stuck, is_overloaded, level, reserve, unsplittable, ..
+        } = *counts.borrow_and_update();
         // A capacity of 0 means that the size is unknown.
         let Disk { capacity, available } = Disk::measure(&data).unwrap_or_default();
         let stats = StoreStats {
@@ -175,6 +176,7 @@ pub(super) async fn live(
             region_count: u32::try_from(regions).unwrap_or(u32::MAX),
             sending_snap_count: u32::try_from(sending).unwrap_or(u32::MAX),
             is_busy: is_stuck || silent_beats >= BLOCKED_BEATS,
+            is_overloaded,
             // The protocol has no other field that means "give me no leaders".
             is_stopping: is_stopping || tokio::time::Instant::now() < warm_at,
             start_time,

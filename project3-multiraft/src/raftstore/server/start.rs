@@ -25,6 +25,7 @@ use super::driver::{Counts, Driver, Inputs, Order};
 use super::identity::{self, identify};
 use super::intake::Intake;
 use super::neighbours::Stores;
+use super::pace::Pace;
 use super::pd::{Pd, Retries};
 use super::pd_client::{Reports, live};
 use super::record::Record;
@@ -208,7 +209,7 @@ impl StoreServer {
             commits: Commits::default(),
             counts,
             links: settings.links.clone(),
-            ticks: 0,
+            pace: Pace::default(),
             expects_reader: false,
             stopping: stopping.clone(),
         };

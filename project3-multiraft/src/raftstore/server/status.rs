@@ -31,6 +31,8 @@ pub(super) struct Metrics {
     sleepers: IntGaugeVec,
     /// 1 while a commit is stuck, and 0 otherwise.
     pub(super) stuck: IntGauge,
+    /// 1 while the ticks of the regions are slow.
+    pub(super) overloaded: IntGauge,
     /// 1 while the store is short of space.
     pub(super) short: IntGauge,
     pub(super) size: IntGaugeVec,
@@ -94,6 +96,8 @@ impl Metrics {
         let all = Registrar(Registry::new());
         let stuck = IntGauge::new("multiraft_disk_stuck", "1 while a commit is stuck.")?;
         all.0.register(Box::new(stuck.clone()))?;
+        let overloaded = IntGauge::new("multiraft_overloaded", "1 while the ticks are slow.")?;
+        all.0.register(Box::new(overloaded.clone()))?;
         let short = IntGauge::new("multiraft_disk_short", "1 while new values are refused.")?;
         all.0.register(Box::new(short.clone()))?;
         let held = IntGauge::new("multiraft_snapshots_held", "Built snapshots that are kept.")?;
@@ -101,6 +105,7 @@ impl Metrics {
         Ok(Metrics {
             store,
             stuck,
+            overloaded,
             short,
             held,
             size: all.gauge("tikv_store_size_bytes", "Space on the disk.", "type")?,
@@ -235,6 +240,7 @@ async fn status(State(seen): State<StatusState>) -> impl IntoResponse {
         "asleep": counts.asleep,
         "waiting_requests": counts.waiting,
         "stuck": counts.is_stuck,
+        "overloaded": counts.is_overloaded,
     }))
 }
 

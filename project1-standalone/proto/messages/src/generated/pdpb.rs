@@ -346,6 +346,9 @@ pub struct StoreStats {
     /// Our own: a region that is too large but has no key to split at, or 0.
     #[prost(uint64, tag = "1000")]
     pub unsplittable_region: u64,
+    /// Our own: the store has more awake regions than it can serve, so it ticks more slowly.
+    #[prost(bool, tag = "1007")]
+    pub is_overloaded: bool,
 }
 /// The traffic of one peer since the last report.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

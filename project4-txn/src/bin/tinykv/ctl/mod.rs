@@ -89,7 +89,7 @@ enum Command {
     },
     /// Show all stores, whether they answer, and the number of their regions and leaders
     Store,
-    /// Check all stores and regions. Exit code 0: healthy, 3: degraded, 1: unavailable
+    /// Check all stores, and wake and read all regions. Exit code 0: healthy, 3: degraded, 1: unavailable
     Health,
     /// Move all peers of a store to other stores, and then remove it permanently
     RemoveStore { store: u64 },

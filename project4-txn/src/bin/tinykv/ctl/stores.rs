@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use multiraft::raftstore::server::{WAY_OUT, way_out_when_full};
+use multiraft::raftstore::server::{WAY_OUT, WAY_OUT_OF_OVERLOAD, way_out_when_full};
 use proto::health::HealthCheckRequest;
 use proto::health::health_client::HealthClient;
 use proto::kvrpcpb::{RawGetRequest, RawScanRequest};
@@ -186,8 +186,8 @@ impl Session {
         Ok(lacking.iter().map(id).collect())
     }
 
-    /// Returns a line for each store that is near its reserve of disk space, or has a region that
-    /// cannot split. Neither is a failure.
+    /// Returns a line for each store that is near its reserve of disk space, is overloaded, or has a
+    /// region that cannot split. None of these is a failure.
     async fn notes(&self, stores: &[Observed]) -> Result<Vec<String>, AnyError> {
         let mut lines = Vec::new();
         for seen in stores.iter().filter(|seen| seen.works()) {
@@ -198,6 +198,12 @@ impl Session {
                     (seen.store.id, stats.available >> 20, stats.reserve >> 20);
                 lines.push(format!(
                     "warning: store {id} has {left} MiB left on its disk, and refuses new values below {reserve} MiB: {WAY_OUT}"
+                ));
+            }
+            if stats.is_overloaded {
+                let (id, regions) = (seen.store.id, stats.region_count);
+                lines.push(format!(
+                    "warning: store {id} is overloaded by its {regions} regions, so its elections are slow: {WAY_OUT_OF_OVERLOAD}"
                 ));
             }
             let region = stats.unsplittable_region;

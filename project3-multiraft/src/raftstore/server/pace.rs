@@ -1,0 +1,118 @@
+//! Slows the ticks of the regions when a store has more of them than its processor can serve.
+//!
+//! Each tick makes the awake regions send heartbeats or campaign. If these messages take longer
+//! than a tick to handle, they pile up until every vote arrives after its election has timed out.
+//! No region then finds a leader, so none falls asleep, and the overload never ends.
+//!
+//! So the regions get their next tick only after a multiple of the time that their last one took.
+//! That time grows with their number, and with the other work on the same core. The requests of
+//! clients do not count, so they cannot delay a failover. `raftstore/ticks.rs` lists the timers
+//! that slow down.
+
+use raftkv::peer::Micros;
+use raftkv::server::TICK;
+
+/// The advice for a store that is overloaded.
+pub const WAY_OUT_OF_OVERLOAD: &str = "it recovers by itself when its idle regions sleep. If this \
+    lasts, use a release build, give the store more cores, or add stores";
+
+/// The time between two ticks as a multiple of a tick's duration, if all regions sleep.
+const ASLEEP_FACTOR: u64 = 4;
+
+/// The same if all regions are awake. Their messages cost several times as much as the tick, and
+/// other stores may share the core. The number comes from trials with three stores on one core.
+const AWAKE_FACTOR: u64 = 24;
+
+/// A tick is slow if the next one must wait for longer than this.
+const MAX_USUAL_DELAY: Micros = 2 * TICK;
+
+/// A store is overloaded when all its ticks have been slow for this time.
+const OVERLOAD_DELAY: Micros = 1_000_000;
+
+/// The shortest time between two warnings in the log.
+const WARNING_INTERVAL: Micros = 60_000_000;
+
+/// A tick of the regions.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Tick {
+    pub(super) began: Micros,
+    pub(super) took: Micros,
+    pub(super) regions: usize,
+    pub(super) awake: usize,
+}
+
+/// Decides when the regions get their next tick.
+#[derive(Debug, Default)]
+pub(super) struct Pace {
+    last_took: Micros,
+    next_tick: Micros,
+    /// The first tick of the current series of slow ticks.
+    slow_since: Option<Micros>,
+    is_overloaded: bool,
+    next_warning: Micros,
+}
+
+impl Pace {
+    pub(super) fn is_due(&self, now: Micros) -> bool {
+        now >= self.next_tick
+    }
+
+    pub(super) fn is_overloaded(&self) -> bool {
+        self.is_overloaded
+    }
+
+    pub(super) fn record(&mut self, Tick { began, took, regions, awake }: Tick) {
+        // One long tick means nothing: the process may have been paused.
+        let cost = took.min(self.last_took);
+        self.last_took = took;
+        let awake_cost = cost * awake as u64 / regions.max(1) as u64;
+        let delay = ASLEEP_FACTOR * cost + (AWAKE_FACTOR - ASLEEP_FACTOR) * awake_cost;
+        self.next_tick = began + delay;
+
+        self.slow_since = (delay > MAX_USUAL_DELAY).then(|| self.slow_since.unwrap_or(began));
+        self.is_overloaded = self.slow_since.is_some_and(|since| began - since >= OVERLOAD_DELAY);
+        if self.is_overloaded && began >= self.next_warning {
+            self.next_warning = began + WARNING_INTERVAL;
+            tracing::warn!(
+                regions,
+                awake,
+                tick_ms = delay / 1_000,
+                "this store is overloaded, so its elections are slow: {WAY_OUT_OF_OVERLOAD}"
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Runs ten seconds of the clock. Returns the number of the regions' ticks.
+    fn ticks(pace: &mut Pace, start: Micros, awake: usize, took: impl Fn(u64) -> Micros) -> u64 {
+        let mut count = 0;
+        for began in (0..200).map(|tick| start + tick * TICK) {
+            if pace.is_due(began) {
+                pace.record(Tick { began, took: took(count), regions: 1_000, awake });
+                count += 1;
+            }
+        }
+        count
+    }
+
+    #[test]
+    fn a_pause_of_the_process_costs_no_tick() {
+        let mut pace = Pace::default();
+        let took = |tick| if tick == 9 { 5_000_000 } else { 1_000 };
+        assert_eq!(ticks(&mut pace, 0, 1_000, took), 200);
+        assert!(!pace.is_overloaded());
+    }
+
+    #[test]
+    fn an_overload_ends_when_the_regions_sleep() {
+        let mut pace = Pace::default();
+        assert_eq!(ticks(&mut pace, 0, 1_000, |_| 10_000), 41);
+        assert!(pace.is_overloaded());
+        assert_eq!(ticks(&mut pace, 10_050_000, 0, |_| 10_000), 200);
+        assert!(!pace.is_overloaded());
+    }
+}
