@@ -1,6 +1,6 @@
 //! Runs the stores of projects 2 and 3 with damaged files, clock jumps, sick machines, and the
-//! largest keys and values. The storms run them with a server's settings, and one of them adds the
-//! transactions of project 4.
+//! largest keys and values. The storms run them with a server's settings. One of them adds the real
+//! scheduler, and one the transactions of project 4.
 //!
 //! These tests check given code, so they are not graded. `cargo test` runs two seeds of each.
 //! `docs/src/extending.md` has the command that runs more seeds.
@@ -10,6 +10,7 @@
 mod cases;
 mod group;
 mod healing;
+mod majority;
 mod sickness;
 mod storms;
 
@@ -83,7 +84,7 @@ fn main() -> ExitCode {
         ),
         suite(storms::tests::<2>(), Checked::<project2::subject::Life, true>::default),
         suite(
-            storms::tests::<3>(),
+            [storms::tests::<3>(), majority::tests::<3>()].into_iter().flatten().collect(),
             Checked::<project3::store::Life<project3::store::calls::Calls>, true>::default,
         ),
         suite(healing::tests::<4>(), Checked::<project4::node::Node, true>::default),
