@@ -176,6 +176,7 @@ quick.released() { other_tests --test main -- cluster::released; }
 tests.others() { other_tests; }
 # With leases, PreVote and CheckQuorum.
 tests.extra() { TINYKV_EXTRA=1 cargo test --locked --no-fail-fast --test main; }
+tests.overload() { other_tests --test main -- cluster::overload --ignored; }
 tests.chaos-checker() { python3 -m unittest discover grader/operations; }
 tests.manual() { python3 grader/operations/recipes.py --binary "$target/debug/tinykv"; }
 

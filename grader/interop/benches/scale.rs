@@ -13,10 +13,16 @@
 //! No durable write is faster than the disk. So a separate thread syncs 512 bytes of its own file
 //! again and again, and the table also shows its *slowest sync*.
 //!
-//! `SCALE_MB` has the amounts of data ("100,1000"), and `SCALE_REGIONS` the number of regions per
-//! megabyte (1). This bench needs Linux.
+//! A second cluster is split into more empty regions than its stores can keep awake. After each
+//! event that wakes them, the table has the time until every region has answered a read.
+//!
+//! `SCALE_MB` has the amounts of data ("100,1000"), `SCALE_REGIONS` the number of regions per
+//! megabyte (1), and `SCALE_EMPTY_REGIONS` the sizes of the second cluster ("10000"). This bench
+//! needs Linux.
 
 mod common;
+#[path = "../tests/cluster/txn_cluster/crowd.rs"]
+mod crowd;
 
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::process::Command;
@@ -28,9 +34,9 @@ use proto::kvrpcpb::{RawDeleteRangeRequest, RawGetRequest, RawPutRequest};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
+use common::cluster::{self, STORES};
 use common::{Cluster, numbers, run_if_measuring};
-
-const STORES: usize = 3;
+use crowd::Crowd;
 
 /// The time for regions to fall asleep, and for files to shrink.
 const REST: Duration = Duration::from_secs(25);
@@ -188,11 +194,45 @@ async fn measure(megabytes: u64) {
     assert!(probe.await.is_err_and(|ended| ended.is_cancelled()), "the probe has failed");
 }
 
+/// Prints the times from an event until all regions have served, and until they sleep.
+async fn report_recovery(crowd: &Crowd, event: &str, began: Instant) {
+    crowd.await_service().await;
+    let served = began.elapsed().as_secs_f64();
+    crowd.await_sleep().await;
+    println!("{event:<8} {served:>10.1} {:>7.1}", began.elapsed().as_secs_f64());
+}
+
+async fn measure_overload(regions: usize) {
+    let cluster = Cluster::of(STORES, "error").await;
+    println!("\n{regions} empty regions; times in seconds");
+    println!("event    all served  asleep");
+
+    let began = Instant::now();
+    let crowd = Crowd::grow(cluster, regions).await;
+    report_recovery(&crowd, "split", began).await;
+
+    let began = Instant::now();
+    block_in_place(|| crowd.restart_all());
+    report_recovery(&crowd, "restart", began).await;
+
+    let began = Instant::now();
+    let health = block_in_place(|| crowd.health());
+    assert!(health.status.success(), "{}", String::from_utf8_lossy(&health.stdout));
+    report_recovery(&crowd, "health", began).await;
+
+    let began = Instant::now();
+    crowd.cluster.processes().kill(0);
+    report_recovery(&crowd, "death", began).await;
+}
+
 fn main() {
     run_if_measuring(async {
         std::thread::spawn(probe_disk);
         for megabytes in numbers("SCALE_MB", "100,1000") {
             measure(megabytes).await;
+        }
+        for regions in numbers("SCALE_EMPTY_REGIONS", "10000") {
+            measure_overload(regions).await;
         }
     });
 }

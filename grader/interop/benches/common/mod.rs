@@ -1,7 +1,7 @@
 //! Shared code of both benches: their settings, and a cluster of `tinykv` processes.
 
 #[path = "../../tests/cluster/txn_cluster/cluster.rs"]
-mod cluster;
+pub mod cluster;
 
 use std::str::FromStr;
 

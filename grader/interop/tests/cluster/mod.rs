@@ -11,6 +11,7 @@ pub(crate) mod full_disks;
 pub(crate) mod identity;
 pub(crate) mod metrics;
 pub(crate) mod multi_cluster;
+pub(crate) mod overload;
 pub(crate) mod placement;
 pub(crate) mod raw_only;
 pub(crate) mod real_cluster;

@@ -19,6 +19,7 @@
 //! ```
 
 pub mod cluster;
+pub mod crowd;
 mod dead;
 mod healing;
 mod scans;
