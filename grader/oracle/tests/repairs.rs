@@ -256,10 +256,28 @@ fn an_administrator_may_remove_any_voter_that_the_majority_does_not_need() {
                 let why = answer.expect_err(&format!("voter {at} of {voters:?} is needed"));
                 assert!(why.contains("no working majority"), "{why}");
                 assert!(!group.obey(), "a refused removal is ordered");
-            } else {
+            } else if has_majority(&voters) || !voters.iter().any(|s| matches!(s, Down | Lost)) {
                 assert_eq!(answer, Ok(()), "voter {at} of {voters:?}");
             }
         }
+    }
+}
+
+#[test]
+fn a_report_without_a_majority_does_not_switch_the_guard_off() {
+    for (voters, from, is_safe) in [
+        // The first report of a new leader.
+        (vec![Healthy, Pending, Down], 2, false),
+        (vec![Healthy, Pending, Down], 3, true),
+        // One of the stores that are down may be back.
+        (vec![Healthy, Down, Down], 3, false),
+        (vec![Healthy, Healthy, Down, Down, Down], 2, false),
+        (vec![Healthy, Healthy, Down, Down], 3, true),
+    ] {
+        let case = Case { wanted: 3, voters, learner: None, spares: 0 };
+        let mut group = Group::new(&case);
+        let answer = group.scheduler.admin(REGION, vec![Change::Remove { from }], group.now);
+        assert_eq!(answer.is_ok(), is_safe, "the removal from store {from} in {case:?}");
     }
 }
 

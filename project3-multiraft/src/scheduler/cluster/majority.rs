@@ -1,14 +1,15 @@
 //! No order takes a working majority from a region.
 //!
 //! A voter *works* unless it is down, pending or on a lost store. A region whose working voters are
-//! no majority commits nothing, not even the change that would repair it. So **a change of the
-//! voters is ordered only if the working ones are a majority after it**, whichever scheduler or
-//! administrator wants it. Any other change meets one of two ends:
+//! no majority commits nothing, not even the change that would repair it. So a step that leads from
+//! a working majority to none is refused, whichever scheduler or administrator wants it. A new plan
+//! is checked as a whole, and each step again before it is ordered, because a voter may fail
+//! meanwhile.
 //!
-//! - If it would take a majority that the region has, it is refused. A new plan is checked as a
-//!   whole, and each step again before it is ordered, because a voter may fail meanwhile.
-//! - If the report shows no majority, the change waits for a report that does. The report may be too
-//!   gloomy: a new leader lists all its followers as pending, and a store that was down may be back.
+//! A report can show no majority although the region has one, and can carry out an order. A new
+//! leader lists all its followers as pending, and a store that was down may be back. So a step must
+//! also keep the majority that the region has if its pending voters work, and as many of those that
+//! are down as it needs.
 
 use std::collections::BTreeMap;
 
@@ -38,26 +39,22 @@ fn has_majority(voters: &Voters, worst: Condition) -> bool {
     2 * voters.values().filter(|&&condition| condition >= worst).count() > voters.len()
 }
 
+/// Counts voters that are down as pending, until the region has a majority. Begins with those that
+/// the steps remove, because that is the worst case.
+fn assume_returns(voters: &mut Voters, steps: &[Step]) {
+    let mut stores: Vec<u64> = voters.keys().copied().collect();
+    stores.sort_by_key(|&store| !steps.contains(&Step::RemovePeer { store }));
+    for store in stores {
+        if has_majority(voters, Condition::Pending) {
+            return;
+        }
+        voters.entry(store).and_modify(|condition| *condition = Condition::Pending.max(*condition));
+    }
+}
+
 impl Cluster {
-    /// Returns true if one of these steps takes a majority that the region has now, or will have
-    /// when its pending voters have caught up.
+    /// Returns true if one of these steps takes a majority that the region has, or may have.
     pub(super) fn takes_majority(&self, region: &RegionInfo, steps: &[Step], now: Millis) -> bool {
-        let before = self.voters(region, &[], now);
-        (1..=steps.len()).any(|done| {
-            let after = self.voters(region, &steps[..done], now);
-            let is_lost = |worst| has_majority(&before, worst) && !has_majority(&after, worst);
-            is_lost(Condition::Working) || is_lost(Condition::Pending)
-        })
-    }
-
-    /// Returns true if the step changes the voters, and the working ones are no majority after it.
-    pub(super) fn must_wait(&self, region: &RegionInfo, step: Step, now: Millis) -> bool {
-        let after = self.voters(region, &[step], now);
-        after != self.voters(region, &[], now) && !has_majority(&after, Condition::Working)
-    }
-
-    /// Returns the region's voters after these steps.
-    fn voters(&self, region: &RegionInfo, steps: &[Step], now: Millis) -> Voters {
         let condition = |store| match region.peer_on(store) {
             Some(peer) if region.is_down(peer.id) || self.is_lost(store, now) => Condition::Down,
             Some(peer) if region.is_pending(peer.id) => Condition::Pending,
@@ -67,7 +64,13 @@ impl Cluster {
         let peers = region.region.peers.iter().filter(|peer| is_voter(peer));
         let mut voters: Voters =
             peers.map(|peer| (peer.store_id, condition(peer.store_id))).collect();
-        for &step in steps {
+        assume_returns(&mut voters, steps);
+        let needed = if has_majority(&voters, Condition::Working) {
+            Condition::Working
+        } else {
+            Condition::Pending
+        };
+        steps.iter().any(|&step| {
             match step {
                 Step::RemovePeer { store } => {
                     voters.remove(&store);
@@ -81,7 +84,7 @@ impl Cluster {
                 }
                 Step::AddLearner { .. } | Step::TransferLeader { .. } => {}
             }
-        }
-        voters
+            !has_majority(&voters, needed)
+        })
     }
 }

@@ -253,7 +253,7 @@ impl Cluster {
                     self.operators.end(region, Status::Cancel, "the new store is lost", now);
                 } else if self.takes_majority(info, &[step], now) {
                     self.operators.end(region, Status::Cancel, NO_MAJORITY, now);
-                } else if !self.must_wait(info, step, now) {
+                } else {
                     self.outbox.orders.push(*order);
                 }
             }

@@ -3,9 +3,9 @@
 //! In each round, stores die while the regions sleep or are awake. Then an administrator moves
 //! leaders, splits regions, removes copies and lowers their number, while dead stores may return.
 //!
-//! The judge knows which stores run, and ignores all reports. Each order that changes the voters
-//! must leave a majority of them on running stores. The scheduler needs [`WINDOW`] to learn of a
-//! death, so a store counts as running for that long.
+//! The judge knows which stores run, and ignores all reports. If most voters of a region run, no
+//! order may change that. The scheduler needs [`WINDOW`] to learn of a death, so a store counts as
+//! running for that long.
 
 mod scheduler;
 
@@ -246,11 +246,16 @@ impl<'w, 'a> Storm<'w, 'a> {
 
         let is_long_dead =
             |store: &NodeId| self.dead.get(store).is_some_and(|death| now - death.time >= WINDOW);
-        let dead: Vec<NodeId> = after.iter().copied().filter(is_long_dead).collect();
-        self.risky_orders += usize::from(voters(report).iter().any(is_long_dead));
-        if 2 * dead.len() < after.len() {
+        let dead = |voters: &BTreeSet<NodeId>| -> Vec<NodeId> {
+            voters.iter().copied().filter(is_long_dead).collect()
+        };
+        let works = |voters: &BTreeSet<NodeId>| 2 * dead(voters).len() < voters.len();
+        let before = voters(report);
+        if !works(&before) || works(&after) {
+            self.risky_orders += usize::from(!dead(&before).is_empty());
             return Ok(());
         }
+        let dead = dead(&after);
         let down = stores(report.down.iter().filter_map(|down| down.peer.as_ref()));
         Err(Failure::broke(
             "an order stops a region",
