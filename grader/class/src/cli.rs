@@ -71,7 +71,7 @@ struct Class {
     /// Grade only this submission, even if it has a record, and compare the result with that record
     #[arg(long, value_name = "ID")]
     only: Option<String>,
-    /// Grade every N-th submission, starting with the I-th
+    /// Grade the I-th of N parts of the class; a student stays in one part when others join or leave
     #[arg(long, value_name = "I/N", value_parser = shard, default_value = "1/1", conflicts_with = "only")]
     shard: (usize, usize),
     /// Stop building and testing submissions this long after the start; the rest is undecided
@@ -362,11 +362,13 @@ fn merge(out: &Path, shards: &[PathBuf], say: &dyn Fn(&str)) -> Result<ExitCode>
                 shard.display()
             );
         }
+        let lacking = book.listed_once(&other).map(|ids| format!(", and only one lists {ids}"));
         if !book.absorb(other) {
             bail!(
-                "{} has another roster or other overrides than {}; run all shards with the same options",
+                "{} has another roster or other overrides than {}{}; run all shards with the same options",
                 shard.display(),
-                shards[0].display()
+                shards[0].display(),
+                lacking.unwrap_or_default()
             );
         }
     }
@@ -392,7 +394,10 @@ fn merge(out: &Path, shards: &[PathBuf], say: &dyn Fn(&str)) -> Result<ExitCode>
     say(&format!("{} records are in {}\n", scores.len(), out.display()));
     let absent = book.absent(&scores);
     if !absent.is_empty() {
-        say(&format!("No shard has graded {}. Add the missing shards.\n", given::some(&absent)));
+        say(&format!(
+            "No shard has graded {}. Add the missing shards, or run `class` with that folder as --out.\n",
+            given::some(&absent)
+        ));
         return Ok(ExitCode::FAILURE);
     }
     say(

@@ -126,6 +126,11 @@ pub(crate) fn published_stages(out: &Path) -> BTreeSet<Vec<String>> {
     published(out).into_values().map(|score| score.conditions.stages).collect()
 }
 
+/// Returns the hash of the sources that the last reports scored, by id.
+pub(crate) fn published_sources(out: &Path) -> BTreeMap<String, String> {
+    published(out).into_iter().map(|(id, score)| (id, score.sources)).collect()
+}
+
 /// Remembers the scores in a report of an earlier release, before its records are replaced.
 pub(crate) fn adopt(out: &Path) -> Result<()> {
     if out.join(PUBLISHED).exists() || !out.join("class.csv").exists() {

@@ -3,8 +3,8 @@
 //!
 //! The report folder contains the progress. A submission is done if its `score.json` exists and has
 //! the current conditions. Running the same command again continues with the next submission. So an
-//! interrupted run gives the same bytes as a complete one. A shard is a run over every n-th
-//! submission, and `merge` combines the folders. [`recorded()`] reuses the records without grading.
+//! interrupted run gives the same bytes as a complete one. A shard is a run over a part of the
+//! class, and `merge` combines the folders. [`recorded()`] reuses the records without grading.
 //!
 //! Before the first submission, the sandbox is tested ([`checks`]), and the reference is graded
 //! like a submission. If the reference does not get all points, this machine cannot grade the
@@ -224,7 +224,7 @@ pub fn merge(out: &Path, shards: &[PathBuf]) -> Result<Vec<Score>> {
             let text =
                 fs::read(&from).with_context(|| format!("{} cannot be read", from.display()))?;
             if let Some((other, _)) = records.get(&score.id).filter(|(_, known)| *known != text) {
-                // A new roster moves students to other shards, and their old records stay behind.
+                // Another number of shards moves students, and their old records stay behind.
                 bail!(
                     "{} is in two shards, with different results; remove the older of {} and {}",
                     score.id,
@@ -266,7 +266,8 @@ fn choose<'a>(book: &'a Gradebook, plan: &Plan) -> Result<Vec<&'a Entry>> {
     if part == 0 || part > parts {
         bail!("there is no shard {part} of {parts}");
     }
-    Ok(book.entries.iter().skip(part - 1).step_by(parts).collect())
+    let is_mine = |entry: &&Entry| book.turn(&entry.id) % parts as u64 == part as u64 - 1;
+    Ok(book.entries.iter().filter(is_mine).collect())
 }
 
 /// Creates a folder if necessary, and sets its permissions.

@@ -74,10 +74,15 @@ pub(crate) fn is_marked(conditions: &Conditions) -> bool {
     conditions.course.ends_with(MARK)
 }
 
+/// Returns the version of the course, without the track.
+pub(crate) fn version(conditions: &Conditions) -> &str {
+    conditions.course.trim_end_matches(MARK)
+}
+
 /// Returns true if scores with these conditions may stand in one report.
 pub(crate) fn are_comparable(one: &Conditions, other: &Conditions) -> bool {
     let shared = |conditions: &Conditions| Conditions {
-        course: conditions.course.trim_end_matches(MARK).into(),
+        course: version(conditions).into(),
         rules: conditions.rules.rsplit('-').next().unwrap_or_default().into(),
         ..conditions.clone()
     };

@@ -40,10 +40,14 @@ impl<'a> Plan<'a> {
             for entry in team {
                 let Some(row) = self.rows.get_mut(entry.id.as_str()) else { continue };
                 let Manual { reason, .. } = addition;
-                if row.added.iter().any(|other| other.reason == *reason) {
+                if let Some(other) = row.added.iter().find(|other| other.reason == *reason) {
                     let id = &entry.id;
-                    self.stops
-                        .push(format!("{id} gets points for {reason:?} twice; keep only one row"));
+                    let next = if other.table == addition.table {
+                        "keep only one row"
+                    } else {
+                        "put the rows into one table, and pass only that"
+                    };
+                    self.stops.push(format!("{id} gets points for {reason:?} twice; {next}"));
                 }
                 row.added.push(addition);
             }

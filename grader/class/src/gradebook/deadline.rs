@@ -1,6 +1,6 @@
 //! Decides the late days of each student.
 //!
-//! Days that the instructor has entered are a decision, so they always count. Otherwise there are
+//! Days that the instructor has entered are a decision, so they come first. Otherwise there are
 //! up to three *sources*: `--due`, Moodle's due date for the student, and the platform's own count.
 //! A deadline that the platform gave to one student replaces `--due`. The remaining sources must
 //! agree, and so must partners. If they do not, the student is in doubt, and no source wins.
@@ -35,7 +35,7 @@ pub(super) struct Lateness {
 impl Lateness {
     /// Returns the started days beyond grace and extension, if anything is known about them.
     pub fn charged(&self, student: &Student) -> Option<f64> {
-        self.days.map(|days| started(days - student.extension))
+        self.days.map(|days| started(days - student.extension.unwrap_or(0.0)))
     }
 }
 
@@ -139,7 +139,7 @@ impl Rules<'_> {
             return Lateness { is_personal, ..Lateness::default() };
         };
         let days = |minutes: f64| (minutes.floor() - self.grace) / DAY;
-        let charged = |minutes| started(days(minutes) - student.extension);
+        let charged = |minutes| started(days(minutes) - student.extension.unwrap_or(0.0));
         let agrees = |other: f64| {
             charged(other) == charged(minutes)
                 || other.max(minutes) >= DAY && (other.floor() - minutes.floor()).abs() <= SLACK

@@ -1,37 +1,201 @@
-//! Tells the grader's own marks in an export from the marks that staff have entered.
+//! Keeps the first rule: a decision by hand holds only for what the instructor saw.
 //!
-//! An export does not say who wrote a mark. So the report folder remembers every number that it has
-//! written for a student, and a regrade may replace those. Any other mark needs a decision. A
-//! decision covers only the mark that it first replaced, because staff may enter another one later.
+//! A zero answers missing work, and typed days are about one attempt. So the report folder remembers
+//! the [`Situation`] that each decision answers, and [`History::check`] asks for a review when it
+//! has changed. A new or edited row answers the *last* report, and not the run that reads it,
+//! because the instructor has written it before that run.
+//!
+//! An export does not say who wrote a mark. So the folder also remembers the numbers that it has
+//! written, and a regrade may replace those. Any other mark needs a row that has seen it.
+//!
+//! Added points and extensions are about the student and not about the work, so they always hold.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::manual::Manual;
+use super::manual::Word;
+use super::plan::Row;
+use super::situation::{Situation, Work};
 use crate::roster::sheet::number;
 
 /// The past of one student's cell.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct History {
-    /// The marks that the grader has written or replaced.
+    /// The marks that the grader has written or replaced, and that an export may still have.
     marks: BTreeSet<String>,
-    /// The row of the overrides with which the last number was written.
-    decision: Option<Manual>,
+    /// The student's [overrides](Row::overrides) in the last report.
+    overrides: Vec<String>,
+    /// The situation in the last report.
+    seen: Option<Situation>,
+    /// The last situation that raised no question, or the one that a newer row answers.
+    settled: Option<Situation>,
+    /// The work for which the late days were typed.
+    dated: Option<Work>,
 }
 
 impl History {
-    /// Returns true if the grader may write any number over this mark.
-    pub fn allows(&self, mark: &str, decision: Option<&Manual>) -> bool {
-        self.marks.contains(&plain(mark))
-            || decision.is_some() && decision != self.decision.as_ref()
+    /// Returns true if no report has shown the student yet.
+    pub fn is_new(&self) -> bool {
+        self.seen.is_none()
+    }
+
+    pub fn seen(&self) -> Option<&Situation> {
+        self.seen.as_ref()
+    }
+
+    /// Begins with the last report of an earlier release, for which all decisions count as made.
+    pub fn adopt(&mut self, row: &Row<'_>, seen: Situation) {
+        // If a row has replaced the mark, it is among `marks`. Otherwise, staff entered it later.
+        let mark = seen.mark.clone().filter(|_| row.is_kept());
+        self.overrides = row.overrides();
+        self.settled = Some(Situation { mark, ..seen.clone() });
+        self.dated = Some(seen.work.clone());
+        self.seen = Some(seen);
+    }
+
+    /// Returns the situation that the student's present overrides answer.
+    fn answered(&self, row: &Row<'_>) -> Option<&Situation> {
+        let is_edited = row.decision.is_some() && row.overrides() != self.overrides;
+        if is_edited { self.seen.as_ref() } else { self.settled.as_ref() }
+    }
+
+    /// Returns the mark in a student's cell, unless it stays or the grader may replace it.
+    pub fn foreign_mark<'r>(&self, row: &'r Row<'_>) -> Option<&'r str> {
+        let text = row.mark.as_deref()?;
+        let mark = plain(text);
+        let was_seen = self.answered(row).is_none_or(|then| then.mark.as_ref() == Some(&mark));
+        let is_decided = row.is_kept() || row.decision.is_some() && was_seen;
+        (!is_decided && !self.marks.contains(&mark)).then_some(text)
+    }
+
+    /// Moves on to the report that shows `now`. Returns a reason for a review for each decision that
+    /// no longer fits. Each reason says what has changed, and how to end the review.
+    pub fn check(&mut self, row: &Row<'_>, now: Situation, cell: Cell) -> Vec<String> {
+        self.follow(row, &now);
+        let then = self.settled.as_ref().unwrap_or(&now);
+        let reasons = [
+            outdated_override(row, then, &now, cell),
+            new_group(row, then, &now),
+            self.outdated_days(&now, cell),
+            self.new_mark(row, cell),
+        ];
+        let reasons: Vec<String> = reasons.into_iter().flatten().collect();
+        if reasons.is_empty() || self.settled.is_none() {
+            self.settled = Some(now.clone());
+        }
+        self.seen = Some(now);
+        reasons
+    }
+
+    fn outdated_days(&self, now: &Situation, cell: Cell) -> Option<String> {
+        let days = now.typed_days.filter(|_| cell.counts_days && now.number.is_some())?;
+        (!self.dated.as_ref()?.is_same(&now.work)).then(|| format!(
+            "the work is now {}, but the {days} in its `late days` was typed for other work; correct that cell, or accept the score anew",
+            now.work.upload
+        ))
+    }
+
+    fn new_mark(&self, row: &Row<'_>, cell: Cell) -> Option<String> {
+        let total = cell.total.map(|total| format!("{total:.2}"));
+        let mark = self.foreign_mark(row).filter(|mark| Some(plain(mark)) != total)?;
+        let score = total.map(|total| format!(", but the score is {total}")).unwrap_or_default();
+        let next = match row.decision {
+            Some(_) => "change the student's row for --override to `keep`, or else edit its reason",
+            None => "write `keep` for --override",
+        };
+        Some(format!(
+            "the roster has the mark {mark:?}, which this report did not write{score}; if that mark counts, {next}"
+        ))
+    }
+
+    /// Notes what the instructor has decided since the last report, and which numbers were imported.
+    fn follow(&mut self, row: &Row<'_>, now: &Situation) {
+        let overrides = row.overrides();
+        let is_accepted_anew = row.has_word(Word::Accept) && overrides != self.overrides;
+        self.settled = self.answered(row).cloned();
+        self.overrides = overrides;
+        let seen = self.seen.as_ref().unwrap_or(now);
+        if self.is_new() || seen.typed_days != now.typed_days {
+            self.dated = Some(now.work.clone());
+        } else if is_accepted_anew {
+            self.dated = Some(seen.work.clone());
+        }
+        if seen.work.becomes(&now.work) {
+            let known = self.settled.iter_mut().map(|then| &mut then.work).chain(&mut self.dated);
+            known.filter(|work| work.is_same(&seen.work)).for_each(|work| *work = now.work.clone());
+        }
+        // The platform has a newer number of ours, so an older one can only come back from staff.
+        if let Some(mark) = now.mark.as_ref().filter(|mark| self.marks.contains(*mark))
+            && now.mark != seen.mark
+        {
+            self.marks = BTreeSet::from([mark.clone()]);
+        }
     }
 
     /// Remembers that `points` were written over a mark, or into an empty cell.
-    pub fn add(&mut self, points: f64, mark: Option<&str>, decision: Option<&Manual>) {
+    pub fn add(&mut self, points: f64, mark: Option<&str>) {
         self.marks.extend(mark.map(plain).into_iter().chain([format!("{points:.2}")]));
-        self.decision = decision.cloned();
+    }
+}
+
+/// The origin of the number for a student's cell, in the column's points.
+#[derive(Clone, Copy)]
+pub(super) struct Cell {
+    /// The score that replaces that of the tests.
+    pub set: Option<f64>,
+    /// True if late days would cost points.
+    pub counts_days: bool,
+    /// The number that the cell gets without a review.
+    pub total: Option<f64>,
+}
+
+fn outdated_override(
+    row: &Row<'_>,
+    then: &Situation,
+    now: &Situation,
+    cell: Cell,
+) -> Option<String> {
+    row.decision?;
+    let change = if !then.work.is_same(&now.work) {
+        new_work(then, now)
+    } else if let Some(doubt) = now.doubts.iter().find(|doubt| !then.doubts.contains(doubt)) {
+        format!("other files have arrived ({doubt})")
+    } else if row.is_kept() {
+        let mark = then.mark.as_ref().filter(|_| now.mark.is_none())?;
+        format!("the mark {mark:?} has vanished from the roster")
+    } else {
+        let (set, number) = cell.set.zip(now.number).filter(|_| now.number != then.number)?;
+        (number > set + 0.005).then(|| format!("the grader's score has become {number:.2}"))?
+    };
+    Some(format!(
+        "since the decision {}, {change}; delete its row for --override, or edit its reason if it still holds",
+        row.overrides().join(" and ")
+    ))
+}
+
+fn new_group(row: &Row<'_>, then: &Situation, now: &Situation) -> Option<String> {
+    let has_changed =
+        !then.group.is_empty() && then.group.to_lowercase() != now.group.to_lowercase();
+    let needs_no_number = row.is_excused && row.decision.is_none();
+    (has_changed && !needs_no_number).then(|| format!(
+        "its group was {}, and is now {}; correct the roster, or confirm the change with a new or edited row for --override",
+        then.group, now.group
+    ))
+}
+
+/// Says how the work has changed.
+fn new_work(then: &Situation, now: &Situation) -> String {
+    let name = &now.work.upload;
+    let score = match now.number {
+        Some(number) => format!("with the score {number:.2}"),
+        None => "which has no score yet".to_owned(),
+    };
+    match (then.work.upload.is_empty(), name.is_empty()) {
+        (_, true) => "the work has vanished from the download".to_owned(),
+        (true, _) => format!("work has arrived: {name}, {score}"),
+        _ => format!("the work has changed: it is now {name}, {score}"),
     }
 }
 

@@ -20,7 +20,8 @@ use crate::text::tame;
 const REASON: &[&str] = &["reason", "comment"];
 
 /// The kinds of tables.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) enum Kind {
     Override,
     Addition,
@@ -60,6 +61,25 @@ pub(super) struct Manual {
     /// The name of the row's [`Table`], or of the file with the overrides.
     #[serde(default)]
     pub table: String,
+}
+
+impl Manual {
+    /// Returns all cells that identify the student.
+    pub fn name(&self) -> String {
+        [std::slice::from_ref(&self.student), &self.keys].concat().join(", ")
+    }
+
+    /// Returns the points and the reason, such as `` `7.5 of 10,Appeal` ``.
+    pub fn text(&self) -> String {
+        let points = match (self.word, self.out_of) {
+            _ if self.is_blank => String::new(),
+            (Some(Word::Keep), _) => "keep".to_owned(),
+            (Some(Word::Accept), _) => format!("accept {:.2}", self.points),
+            (None, Some(most)) => format!("{} of {most}", self.points),
+            (None, None) => self.points.to_string(),
+        };
+        format!("`{points},{}`", self.reason)
+    }
 }
 
 /// A table for `--add`.
@@ -117,8 +137,11 @@ pub(super) fn read(path: &Path, kind: Kind) -> Result<Vec<Manual>> {
     let what = if kind == Kind::Override { "overrides" } else { "added points" };
     let rows = Sheet::read(path, &titles()).and_then(|sheet| parse(&sheet, kind));
     let rows = rows.with_context(|| format!("the {what} in {} cannot be used", path.display()))?;
-    let table = path.file_name().unwrap_or_default().to_string_lossy();
-    Ok(rows.into_iter().map(|row| Manual { table: table.to_string(), ..row }).collect())
+    Ok(rows.into_iter().map(|row| Manual { table: file_name(path), ..row }).collect())
+}
+
+pub(super) fn file_name(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
 pub(super) fn titles() -> Vec<&'static str> {
@@ -233,8 +256,7 @@ impl<'a, 'r> Directory<'a, 'r> {
 
     /// Returns the entries that a row of a table is meant for.
     pub fn of(&self, row: &Manual) -> Result<Team<'a>> {
-        let name = [std::slice::from_ref(&row.student), &row.keys].concat().join(", ");
-        self.only(&name, self.candidates(row))
+        self.only(&row.name(), self.candidates(row))
     }
 
     /// Returns all students and groups that a row of a table could be meant for.

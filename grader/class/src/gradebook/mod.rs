@@ -13,20 +13,26 @@
 //!
 //! Invariant: the written roster gets no number that depends on a guess. A doubt about one student
 //! leaves that student's cell as it is. A doubt about a table or the scale stops the run.
-//! [`deadline`] compares the sources of late days, [`additions`] checks the tables of points, and
-//! [`history`] recognizes the marks of staff. [`turnover`] follows students into a new export,
-//! and [`losses`] finds what a new table lacks.
+//! [`deadline`] compares the sources of late days, and [`additions`] checks the tables of points.
+//!
+//! Two rules connect a run with the earlier ones. A decision holds only for the [`situation`] that
+//! the instructor saw ([`history`]). And nothing typed vanishes ([`losses`]), or is ignored
+//! ([`origins`]). For both, [`turnover`] follows students into a new export, and each student stays
+//! in one of the [`shards`].
 
 mod additions;
 mod deadline;
 mod history;
 mod losses;
 mod manual;
+mod origins;
 mod plan;
 #[cfg(test)]
 mod properties;
 mod publish;
+mod shards;
 mod show;
+mod situation;
 mod turnover;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,12 +49,14 @@ use crate::inbox::{self, Entry, Submission};
 use crate::record::{self, Score};
 use crate::regrade;
 use crate::roster::attempts::{self, File};
+use crate::roster::columns::Assignment;
 use crate::roster::late::Due;
 use crate::roster::sheet::{Sheet, number};
 use crate::roster::uploads::{self, LARGEST_METADATA, METADATA, Submitters};
 use crate::roster::{Roster, columns};
 use history::History;
 use manual::{Directory, Kind, Manual, Table};
+use origins::Origin;
 
 /// The name of the saved decisions in a report folder.
 const FILE: &str = "gradebook.json";
@@ -125,6 +133,10 @@ pub(crate) struct Gradebook {
     table_names: BTreeSet<String>,
     /// The past of each student's cell, by id.
     history: BTreeMap<String, History>,
+    /// The files of the tables of points. They differ between machines, so they are not rules.
+    origins: Vec<Origin>,
+    /// The [turns](Gradebook::turn) that do not come from the present id, by id.
+    turns: BTreeMap<String, u64>,
     /// The students of overrides who have left the roster, as the table names them.
     departed: BTreeSet<String>,
     /// True if an earlier roster had the column `late days`, and the present one lacks it. Canvas's
@@ -139,6 +151,13 @@ pub(crate) struct Gradebook {
 }
 
 impl Rules {
+    fn rows(&self, kind: Kind) -> &[Manual] {
+        match kind {
+            Kind::Override => &self.overrides,
+            Kind::Addition => &self.additions,
+        }
+    }
+
     fn update(&mut self, options: &Options) -> Result<()> {
         if let Some(path) = &options.roster {
             let failed = || format!("the roster {} cannot be used", path.display());
@@ -189,6 +208,11 @@ impl Gradebook {
         if book.rules.tables.is_empty() {
             book.rules.tables = manual::separate_exams(&mut book.rules.additions);
         }
+        let folder = out.canonicalize().with_context(failed)?;
+        book.origins.iter_mut().for_each(|origin| origin.enter(&folder));
+        // Earlier releases saved neither turns nor situations.
+        book.deal_turns();
+        book.adopt_situations(out);
         Ok(book)
     }
 
@@ -210,7 +234,11 @@ impl Gradebook {
 
     /// Saves the decisions in a report folder.
     pub fn save(&self, out: &Path) -> Result<()> {
-        record::write(&out.join(FILE), record::json(self))
+        let folder = fs::create_dir_all(out).and_then(|()| out.canonicalize());
+        let folder = folder.with_context(|| format!("{} cannot be written", out.display()))?;
+        let mut book = self.clone();
+        book.origins.iter_mut().for_each(|origin| origin.leave(&folder));
+        record::write(&out.join(FILE), record::json(&book))
     }
 
     /// Writes a table for `--add` with all students and no points, unless the file exists.
@@ -224,6 +252,7 @@ impl Gradebook {
     pub fn update(&mut self, folder: &Path, options: &Options) -> Result<Vec<String>> {
         let earlier = self.clone();
         self.rules.update(options)?;
+        self.note_origins(options);
         let roster = self.roster().with_context(|| {
             let path = options.roster.as_deref().unwrap_or(Path::new(FILE));
             format!("the roster {} cannot be used", path.display())
@@ -252,6 +281,7 @@ impl Gradebook {
             }
             None => inbox::entries(&submissions),
         };
+        self.deal_turns();
         self.follow_students(&earlier)?;
         Ok(ignored)
     }
@@ -269,7 +299,9 @@ impl Gradebook {
         let old: BTreeSet<&str> = old.filter(|name| !name.is_empty()).collect();
         let all_new = old.len() > 1 && self.entries.iter().all(|e| !old.contains(&*e.upload));
         let why = match (earlier.assignment(), self.assignment(), known.first()) {
-            (Some(old), Some(new), _) if old != new => format!("is for {old:?}, not for {new:?}"),
+            (Some(old), Some(new), _) if !old.is_same(&new) => {
+                format!("is for {:?}, not for {:?}", old.name, new.name)
+            }
             (.., Some(old)) if !known.iter().any(fits) => {
                 format!("is for --stages {}, not for {}", old.join(","), stages.join(","))
             }
@@ -284,10 +316,11 @@ impl Gradebook {
         )
     }
 
-    /// Returns the platform's name for the assignment that gets the points.
-    fn assignment(&self) -> Option<String> {
-        let target = self.roster().ok()??.target(self.rules.column.as_deref()).ok()?;
-        columns::assignment(&target.title).map(str::to_owned)
+    /// Returns the platform's assignment that gets the points.
+    fn assignment(&self) -> Option<Assignment> {
+        let roster = self.roster().ok()??;
+        let target = roster.target(self.rules.column.as_deref()).ok()?;
+        Assignment::of(&target.title, roster.platform)
     }
 
     /// Returns true if there is a roster or a table of points.
@@ -305,27 +338,6 @@ impl Gradebook {
     pub fn absent(&self, scores: &[Score]) -> Vec<&str> {
         let ids = self.entries.iter().map(|entry| entry.id.as_str());
         ids.filter(|id| scores.iter().all(|score| score.id != *id)).collect()
-    }
-
-    /// Returns a student for whom another shard's download has other files. The late days of the one
-    /// must not be applied to the record of the other.
-    pub fn with_other_files<'a>(&self, other: &'a Gradebook) -> Option<&'a str> {
-        let differs = |theirs: &&Entry| {
-            self.entries.iter().any(|ours| ours.id == theirs.id && ours.upload != theirs.upload)
-        };
-        other.entries.iter().find(differs).map(|entry| entry.id.as_str())
-    }
-
-    /// Adds the entries of another shard. Returns false if that shard has other decisions.
-    pub fn absorb(&mut self, other: Gradebook) -> bool {
-        self.table_names.extend(other.table_names);
-        self.departed.extend(other.departed);
-        self.had_late_days |= other.had_late_days;
-        self.history.extend(other.history);
-        self.entries.extend(other.entries);
-        self.entries.sort_by(|a, b| a.id.cmp(&b.id));
-        self.entries.dedup_by(|a, b| a.id == b.id);
-        self.rules == other.rules
     }
 
     fn roster(&self) -> Result<Option<Roster>> {

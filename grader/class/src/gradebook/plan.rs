@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, bail};
 
+use super::history::History;
 use super::manual::{Directory, Manual, Word};
 use super::{Gradebook, deadline};
 use crate::inbox::Entry;
@@ -28,6 +29,9 @@ pub(super) struct Row<'a> {
     pub entry: &'a Entry,
     /// The started late days beyond grace and extension, if anything is known about them.
     pub late_days: Option<f64>,
+    /// The cells that the instructor has typed into the roster.
+    pub typed_days: Option<f64>,
+    pub extension: Option<f64>,
     /// True if the platform's cell says that the student is excused.
     pub is_excused: bool,
     /// The override, and its value in the course's points.
@@ -117,10 +121,9 @@ impl<'a> Plan<'a> {
         f64::from(self.book.rules.late_penalty.unwrap_or(LATE_PENALTY))
     }
 
-    /// Returns the mark in a student's cell, unless the grader may replace it.
-    pub(super) fn foreign_mark<'r>(&self, row: &'r Row<'_>) -> Option<&'r str> {
-        let history = self.book.history.get(&row.entry.id).cloned().unwrap_or_default();
-        row.mark.as_deref().filter(|mark| !row.is_kept() && !history.allows(mark, row.decision))
+    /// Returns the past of a student's cell.
+    pub(super) fn history(&self, row: &Row<'_>) -> History {
+        self.book.history.get(&row.entry.id).cloned().unwrap_or_default()
     }
 
     fn check_columns(&mut self) {
@@ -161,6 +164,8 @@ impl<'a> Plan<'a> {
             let mut row = Row {
                 entry,
                 late_days: None,
+                typed_days: None,
+                extension: None,
                 is_excused: false,
                 set: None,
                 decision: None,
@@ -171,6 +176,7 @@ impl<'a> Plan<'a> {
             if let Some((roster, at)) = self.roster.as_ref().zip(entry.row)
                 && let Some(student) = roster.students.get(&at)
             {
+                (row.typed_days, row.extension) = (student.late_days, student.extension);
                 row.is_excused = self.target.as_ref().is_some_and(|t| roster.is_excused(t, at));
                 row.mark = self.target.as_ref().and_then(|t| roster.mark(t, at)).map(Into::into);
                 if let Some(late) = late.as_ref().and_then(|all| all.get(&*entry.id)) {
@@ -260,9 +266,20 @@ impl<'a> Plan<'a> {
 }
 
 impl Row<'_> {
-    /// Returns true if the student has neither files nor an override.
+    /// Returns true if the student has neither files, nor a score by hand, nor a cell that stays.
     pub fn is_missing(&self) -> bool {
-        self.entry.upload.is_empty() && self.set.is_none()
+        self.entry.upload.is_empty() && self.set.is_none() && !self.is_kept()
+    }
+
+    /// Returns the points and reasons of the student's rows for `--override`. They leave out the
+    /// file and the student's name, because a change of those is not a new decision.
+    pub fn overrides(&self) -> Vec<String> {
+        let word = self.decision.filter(|row| row.word.is_some());
+        self.set.map(|(row, _)| row).into_iter().chain(word).map(Manual::text).collect()
+    }
+
+    pub fn has_word(&self, word: Word) -> bool {
+        self.decision.is_some_and(|row| row.word == Some(word))
     }
 
     /// Returns true if Canvas calls the work late, but the late days are unknown.
@@ -272,7 +289,6 @@ impl Row<'_> {
 
     /// Returns true if a person has decided that the cell stays as it is.
     pub fn is_kept(&self) -> bool {
-        self.is_excused && self.set.is_none()
-            || self.decision.is_some_and(|row| row.word == Some(Word::Keep))
+        self.is_excused && self.set.is_none() || self.has_word(Word::Keep)
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! The order is: the tests' points, less the late days, or the override; then the added points. An
 //! acceptance is about the number before that last step, so it outlasts new tables of points. It
-//! says nothing about an outdated record, whose number only grading can find.
+//! says nothing about an outdated record, whose number only grading can find. At the end, the
+//! student's [`History`] checks that the decisions still fit.
 //!
 //! Each result has two versions. The instructor's has all reasons for a review. The student's lacks
 //! those that tell the instructor what to do, or that name the files of other students.
@@ -15,8 +16,8 @@ use std::path::Path;
 
 use anyhow::Result;
 
-use super::history;
-use super::manual::Word;
+use super::history::{Cell, History};
+use super::manual::{Manual, Word};
 use super::plan::{Plan, Row};
 use crate::record::{self, GradingResult, Score};
 use crate::report::page::Column;
@@ -35,8 +36,10 @@ pub(crate) struct Final {
     pub adjustments: Vec<String>,
     /// The number for the roster's column, unless a person must decide first.
     cell: Option<f64>,
-    /// The number that the instructor can accept to end the review.
-    proposal: Option<f64>,
+    /// The row for `--override` that would end the review, unless its reasons name another step.
+    advice: Option<String>,
+    /// The past of the student's cell, including this report.
+    history: History,
 }
 
 /// A student's result, in the column's points.
@@ -74,11 +77,17 @@ impl Plan<'_> {
             row.and_then(|row| self.adjust(row, &mut score, &mut adjustments, &mut private));
         // An override needs no record.
         let is_outdated = regrade::is_outdated(record) && row.is_none_or(|row| row.set.is_none());
-        if let Some((row, numbers)) = row.zip(numbers) {
-            let word = row.decision.and_then(|decision| decision.word);
-            let word = word.filter(|word| !is_outdated || *word == Word::Keep);
-            self.review(row, word, numbers, &mut score, &mut private);
+        let mut is_decided = row.is_some_and(|row| row.set.is_some());
+        if let Some((row, numbers)) = row.zip(numbers)
+            && (!is_outdated || row.has_word(Word::Keep))
+        {
+            is_decided |= apply_word(row, numbers, &mut score, &mut private);
         }
+        let (history, changes) =
+            row.map(|row| self.changes(row, record, numbers)).unwrap_or_default();
+        // The reason for the review of a decision says how to end it.
+        let needs_advice = !is_decided || changes.is_empty();
+        private.extend(changes);
         private.extend(row.into_iter().flat_map(|row| row.doubts.clone()));
         score.notes.splice(..0, adjustments.clone());
         let mut public = self.for_students(&score);
@@ -98,46 +107,37 @@ impl Plan<'_> {
         score.flags.extend(private);
         let numbers = numbers.filter(|_| row.is_some_and(|row| !row.is_kept()));
         let cell = numbers.filter(|_| !score.needs_a_person()).map(|numbers| numbers.total);
-        let can_be_accepted = !is_outdated && row.is_some_and(|row| row.doubts.is_empty());
-        let proposal = numbers.filter(|_| can_be_accepted);
-        Final { score, public, adjustments, cell, proposal: proposal.map(Numbers::proposal) }
+        let advice = match numbers.map(Numbers::proposal) {
+            _ if !needs_advice || is_outdated => None,
+            _ if row.is_none_or(|row| !row.doubts.is_empty()) => None,
+            Some(number) => Some(format!("If the score is right, write `accept {number:.2}`")),
+            None => Some("To decide by hand, write a score such as 0, or `keep`,".into()),
+        };
+        Final { score, public, adjustments, cell, advice, history }
+    }
+
+    /// Returns a student's history with this record, and the reasons why a decision no longer fits.
+    fn changes(
+        &self,
+        row: &Row<'_>,
+        record: &Score,
+        numbers: Option<Numbers>,
+    ) -> (History, Vec<String>) {
+        let mut history = self.history(row);
+        let now = self.situation(row, record, history.seen());
+        let cell = Cell {
+            set: row.set.map(|(_, points)| points * self.factor()),
+            counts_days: self.penalty() > 0.0 && row.set.is_none() && !row.is_kept(),
+            total: numbers.map(|numbers| numbers.total),
+        };
+        let changes = history.check(row, now, cell);
+        (history, changes)
     }
 
     /// Returns a number for the column, such as `95.00 of 100`.
     fn written(&self, number: f64) -> String {
         let most = self.maximum().map(|most| format!(" of {most}")).unwrap_or_default();
         format!("{number:.2}{most}")
-    }
-
-    /// Compares the numbers for a cell with the instructor's word, and with the cell's present mark.
-    fn review(
-        &self,
-        row: &Row<'_>,
-        word: Option<Word>,
-        numbers: Numbers,
-        score: &mut Score,
-        private: &mut Vec<String>,
-    ) {
-        let [number, proposal] = [numbers.total, numbers.proposal()].map(|n| format!("{n:.2}"));
-        if let Some((decision, word)) = row.decision.zip(word) {
-            let accepted = format!("{:.2}", decision.points);
-            if word == Word::Accept && accepted != number && accepted != proposal {
-                private.push(format!("{accepted} was accepted, but the score is now {proposal}"));
-            } else {
-                let what = match word {
-                    Word::Accept => "the instructor accepted this result",
-                    Word::Keep => "the mark in the gradebook counts instead of these points",
-                };
-                score.notes.push(format!("{what}: {}", decision.reason));
-                score.notes.append(&mut score.flags);
-                private.clear();
-            }
-        }
-        if let Some(mark) = self.foreign_mark(row).filter(|mark| history::plain(mark) != number) {
-            private.push(format!(
-                "the roster has the mark {mark:?}, which this report did not write, but the score is {number}; if that mark counts, write `keep` for --override"
-            ));
-        }
     }
 
     /// Returns true if points that are added to a score look like a typing error.
@@ -176,7 +176,14 @@ impl Plan<'_> {
                 .push(format!("the instructor set the points to {points:.2}{scale}: {reason}"));
         }
         if score.result != GradingResult::Graded {
-            return None;
+            let needs_no_work = row.is_kept() && row.entry.upload.is_empty();
+            if !needs_no_work && !row.has_word(Word::Keep) {
+                return None;
+            }
+            // The cell stays, so nobody has to find a score.
+            score.notes.extend(score.reasons());
+            score.flags.clear();
+            score.result = GradingResult::Graded;
         }
         let days = row.late_days.filter(|_| row.set.is_none()).unwrap_or(0.0);
         let percent = self.deduction(days);
@@ -247,10 +254,11 @@ impl Plan<'_> {
             if is_certain {
                 pages.push((row.entry, page, record));
             }
+            let mut history = result.history.clone();
             if let Some(points) = result.cell.filter(|_| row.entry.row.is_some()) {
-                let history = book.history.entry(record.id.clone()).or_default();
-                history.add(points, row.mark.as_deref(), row.decision);
+                history.add(points, row.mark.as_deref());
             }
+            book.history.insert(record.id.clone(), history);
             let is_held =
                 result.score.result == GradingResult::Graded && result.score.needs_a_person();
             let comment = if is_certain && !is_held {
@@ -285,11 +293,11 @@ impl Plan<'_> {
         }
         let joined = |result: &Final| Some(result.adjustments.join("; ")).filter(|a| !a.is_empty());
         say(&regrade::log_changes(out, &scores, &Vec::from_iter(finals.iter().map(joined)))?);
-        for Final { score, proposal, .. } in finals.iter().filter(|f| f.score.needs_a_person()) {
+        for Final { score, advice, .. } in finals.iter().filter(|f| f.score.needs_a_person()) {
             say(&format!("review: {}: {}\n", score.id, printable(&score.reasons().join("; "))));
-            if let Some(number) = proposal.filter(|_| self.target.is_some()) {
+            if let Some(advice) = advice.as_ref().filter(|_| self.target.is_some()) {
                 say(&format!(
-                    "  The cell is unchanged. If the score is right, write `accept {number:.2}` for --override.\n  \
+                    "  The cell is unchanged. {advice} for --override.\n  \
                      docs/src/rosters.md, \"End a review\", shows that file, and how to give another score.\n"
                 ));
             }
@@ -297,6 +305,31 @@ impl Plan<'_> {
         say(&self.stray_reviews());
         Ok(scores)
     }
+}
+
+/// Applies `accept` or `keep`, which turns the reasons for a review into notes. Returns false if the
+/// student has no such row, or if it accepts another number.
+fn apply_word(
+    row: &Row<'_>,
+    numbers: Numbers,
+    score: &mut Score,
+    private: &mut Vec<String>,
+) -> bool {
+    let Some(Manual { word: Some(word), points, reason, .. }) = row.decision else { return false };
+    let [accepted, total, proposal] =
+        [*points, numbers.total, numbers.proposal()].map(|number| format!("{number:.2}"));
+    if *word == Word::Accept && accepted != total && accepted != proposal {
+        private.push(format!("{accepted} was accepted, but the score is now {proposal}"));
+        return false;
+    }
+    let what = match word {
+        Word::Accept => "the instructor accepted this result",
+        Word::Keep => "the mark in the gradebook counts instead of these points",
+    };
+    score.notes.push(format!("{what}: {reason}"));
+    score.notes.append(&mut score.flags);
+    private.clear();
+    true
 }
 
 /// Returns the sum of a student's added points, in the column's points.

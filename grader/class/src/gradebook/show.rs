@@ -43,7 +43,7 @@ impl Plan<'_> {
             lines.push(format!("roster: none, so each of {uploads} is graded under its own name"));
         }
         lines.extend(ignored.iter().map(|why| format!("ignored: {why}")));
-        let marked = rows().filter(|row| self.foreign_mark(row).is_some());
+        let marked = rows().filter(|row| self.history(row).foreign_mark(row).is_some());
         for (what, ids) in [
             ("missing", ids(|row| row.is_missing() && row.doubts.is_empty())),
             ("excused, so the cell stays", ids(|row| row.is_excused && row.set.is_none())),

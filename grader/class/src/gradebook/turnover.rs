@@ -15,12 +15,12 @@ impl Gradebook {
         let Some(roster) = self.roster()? else { return Ok(()) };
         let now = Directory::new(&self.entries, Some(&roster));
 
-        let unlisted: Vec<String> =
-            self.history.keys().filter(|id| !self.lists(id)).cloned().collect();
+        let known = self.history.keys().chain(earlier.entries.iter().map(|entry| &entry.id));
+        let unlisted: BTreeSet<String> = known.filter(|id| !self.lists(id)).cloned().collect();
         for id in unlisted {
-            if let Some(entry) = now.renamed(&id)
-                && let Some(history) = self.history.remove(&id)
-            {
+            let Some(entry) = now.renamed(&id) else { continue };
+            self.turns.entry(entry.id.clone()).or_insert(earlier.turn(&id));
+            if let Some(history) = self.history.remove(&id) {
                 self.history.entry(entry.id.clone()).or_insert(history);
             }
         }

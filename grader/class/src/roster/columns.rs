@@ -175,6 +175,27 @@ pub(crate) fn assignment(title: &str) -> Option<&str> {
     }
 }
 
+/// An assignment on a platform.
+pub(crate) struct Assignment {
+    pub name: String,
+    /// The number that Canvas and Blackboard put at the end of the title. It outlasts a new name.
+    id: Option<String>,
+}
+
+impl Assignment {
+    /// Reads the title of its column.
+    pub fn of(title: &str, platform: Option<Platform>) -> Option<Self> {
+        let has_id = matches!(platform, Some(Platform::Canvas | Platform::Blackboard));
+        let end = title.trim().trim_end_matches([')', '）']).rsplit(['(', '（', '|']).next();
+        let id = end.filter(|id| has_id && id.parse::<u64>().is_ok()).map(str::to_owned);
+        Some(Assignment { name: assignment(title)?.to_owned(), id })
+    }
+
+    pub fn is_same(&self, other: &Assignment) -> bool {
+        self.name == other.name || self.id.is_some() && self.id == other.id
+    }
+}
+
 /// Returns true for a column with the grades of any assignment, or with a total.
 pub(super) fn has_grades(title: &str) -> bool {
     let of_moodle = ["(Real)", "(Percentage)", "(Letter)", "(Feedback)"];

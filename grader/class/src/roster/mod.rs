@@ -44,7 +44,7 @@ pub(crate) struct Student {
     /// The late days that the instructor has entered.
     pub late_days: Option<f64>,
     /// The days that the instructor has granted.
-    pub extension: f64,
+    pub extension: Option<f64>,
     /// The lateness that the platform reports, in minutes.
     pub late_minutes: Option<f64>,
     /// The time of the submission in the platform's words, or an empty string.
@@ -183,7 +183,7 @@ impl Roster {
             roster.join(group, row);
             let student = Student {
                 late_days: late::days(late, &label)?,
-                extension: late::days(extension, &label)?.unwrap_or(0.0),
+                extension: late::days(extension, &label)?,
                 late_minutes: late::gradescope_minutes(delay, &label)?
                     .or_else(|| late::moodle_minutes(status)),
                 time: time.trim_start_matches('-').to_owned(),

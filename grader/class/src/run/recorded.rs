@@ -28,6 +28,7 @@ pub(crate) fn recorded(
 ) -> Result<Vec<Score>> {
     let known = record::load(&plan.out, |id| earlier.lists(id))?;
     check_conditions(&known, &tracks, plan)?;
+    let version = tracks.first().course()?.version;
     let mut scores = Vec::new();
     for (reference, entries) in tracks.sort(book.entries.iter().collect())? {
         if entries.is_empty() {
@@ -38,6 +39,13 @@ pub(crate) fn recorded(
             let is_current = fits_files(&intake, entry);
             if let Some(mut score) = known.iter().find(|score| score.id == entry.id).cloned() {
                 if !is_current(&score) {
+                    // Another version of the course reads the same files as other sources.
+                    let graded_with = tracks::version(&score.conditions);
+                    ensure!(
+                        graded_with == version,
+                        "{} was graded with version {graded_with} of the course, and version {version} cannot tell whether the submission is still the same; run the command without --no-grading, or with version {graded_with}",
+                        score.id
+                    );
                     score.flags.push(CHANGED.into());
                 }
                 scores.push(score);
@@ -81,8 +89,17 @@ fn check_conditions(records: &[Score], tracks: &Tracks, plan: &Plan) -> Result<(
     let course = tracks.first().course()?;
     let stages = course.select(&plan.stages)?;
     let points: u32 = stages.iter().filter(|stage| !stage.extra).map(|stage| stage.points).sum();
+    let tests = stages.iter().flat_map(|stage| &stage.tests);
+    let dropped: Vec<&String> = tests.filter(|t| t.weight == 0).map(|test| &test.name).collect();
     let stages: Vec<String> = stages.iter().map(|stage| stage.id.clone()).collect();
-    for Score { id, conditions, worth, .. } in records {
+    for Score { id, conditions, worth, stages: recorded, .. } in records {
+        let mut tests = recorded.iter().flat_map(|stage| &stage.tests);
+        if let Some(test) = tests.find(|test| test.weight > 0 && dropped.contains(&&test.name)) {
+            bail!(
+                "{} now has the weight 0, but the records still count it; run the command without --no-grading",
+                test.name
+            );
+        }
         ensure!(
             tracks::are_comparable(conditions, &first.conditions),
             "{id} and {} were graded under different conditions; run the command without --no-grading",

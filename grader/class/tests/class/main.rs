@@ -18,6 +18,7 @@ mod manifests;
 mod ordinary;
 mod plans;
 mod refusals;
+mod releases;
 mod rosters;
 mod semester;
 mod shards;

@@ -130,8 +130,14 @@ fn late_days_and_overrides_survive_regrading_and_merging() {
     let ran = class.grade(&["--no-sandbox", "--override", "../set.csv"]);
     ran.ends(0).says("changed: José: 0.00 -> 7.50: the instructor set the points to 7.50: oral");
     upload(&class, "jose.zip", true);
-    class.grade(&["--no-sandbox"]).ends(0).says("1 of 4 records are new");
+    let ran = class.grade(&["--no-sandbox"]);
+    ran.ends(1).says("review: José: since the decision `7.5,oral exam`, work has arrived");
     assert_eq!(class.score("José").points, 10.0);
+    class.run(&["merge", "../held", "../out"]).ends(1);
+    assert_eq!(unquoted(&class.read("held/roster.csv")), expected);
+
+    class.replace("set.csv", "oral exam", "the work came too late");
+    class.grade(&["--no-grading", "--override", "../set.csv"]).ends(0);
     class.run(&["merge", "../whole", "../out"]).ends(0);
     assert_eq!(unquoted(&class.read("whole/roster.csv")), expected.replace("é;;;", "é;;;7,50"));
     class.run(&["why", "../whole", "zoe"]).says("total: 5.00 of 10").says("2 days late");

@@ -2,104 +2,19 @@
 
 use grader::model::tree::{self, Files};
 
-use super::instructor::{class, inside};
-use super::model::with_header;
+use super::facts::inside;
+use super::folder::Folder;
 use super::program::Program;
-
-const LATE_FILE: &str = "download/bo_LATE_12_901_work/kv/src/lib.rs";
-const CANVAS: &str = "Student,ID,SIS Login ID,P (7)";
-const WORKSHEET: &str = "Identifier,Email address,Grade,Maximum Grade,Status";
-
-/// An assignment's folder. Ada and Bo have full solutions, which are worth 80 points.
-#[derive(Clone)]
-struct Folder<'a> {
-    program: &'a Program,
-    files: Files,
-}
-
-impl<'a> Folder<'a> {
-    fn new(program: &'a Program) -> Self {
-        Folder { program, files: Files::new() }
-            .with("download/ada/kv/src/lib.rs", "// Full\n")
-            .with("download/bo/kv/src/lib.rs", "// Full\n")
-            .with("export.csv", "username\nada\nbo\n")
-    }
-
-    fn with(&self, path: &str, content: impl Into<Vec<u8>>) -> Self {
-        let mut folder = self.clone();
-        folder.files.insert(path.into(), content.into());
-        folder
-    }
-
-    fn with_table(&self, path: &str, rows: &str) -> Self {
-        self.with(path, with_header(rows.into()))
-    }
-
-    /// Adds Canvas's export with more titles, and with Bo's cells below them.
-    fn with_canvas(&self, titles: &str, cells: &str) -> Self {
-        let rows = format!("Points Possible,,,100\n,11,ada,\n,12,bo,{cells}\n");
-        self.with("export.csv", format!("{CANVAS}{titles}\n{rows}"))
-    }
-
-    /// Adds Moodle's worksheet, with the end of Bo's status.
-    fn with_moodle(&self, lateness: &str) -> Self {
-        let row = |id, name| format!("Participant {id},{name}@x,,100,Submitted for grading");
-        let rows = format!("{}\n{}{lateness}\n", row(1, "ada"), row(2, "bo"));
-        self.with("export.csv", format!("{WORKSHEET}\n{rows}"))
-    }
-
-    /// Adds the folder of an exam with one kind of question. Ada gets 5 points, and Bo 6.
-    fn with_exam(&self, name: &str, kind: &str) -> Self {
-        let record = serde_json::json!({
-            "release": "0.0.1", "stages": [], "each": 1, "titles": [kind], "sheets": []
-        });
-        let rows = format!("ada,5,{name}\nbo,6,{name}\n");
-        self.with(&format!("{name}/exam.json"), record.to_string())
-            .with_table(&format!("{name}/points.csv"), &rows)
-    }
-
-    /// Replaces Bo's submission with one that Canvas marks as late.
-    fn with_late_file(&self) -> Self {
-        let mut folder = self.with(LATE_FILE, "// Full\n");
-        folder.files.retain(|path, _| !path.starts_with("download/bo/"));
-        folder
-    }
-
-    /// Runs the command, and checks the cells of Ada and Bo. Returns the folder after that.
-    #[track_caller]
-    fn gives(&self, options: &str, cells: [&str; 2]) -> Self {
-        let ran = self.program.run(class(options), self.files.clone());
-        assert!(ran.end.is_ok(), "{:?}", ran.end);
-        let upload = tree::text(&ran.out, "roster.csv").unwrap().replace('"', "");
-        let number = |name| {
-            let mut row = upload.lines().find(|row| row.contains(name)).unwrap().split(',');
-            row.find(|cell| cell.ends_with(".00")).unwrap_or_default()
-        };
-        assert_eq!(["ada", "bo"].map(number), cells, "{}", ran.said);
-        assert_eq!(ran.said.contains("review:"), cells.contains(&""), "{}", ran.said);
-        let mut folder = self.clone();
-        folder.files.extend(inside("out", &ran.out));
-        folder
-    }
-
-    /// Checks that the command stops, also with `--plan`, and leaves the report as it is.
-    #[track_caller]
-    fn stops(&self, options: &str, cause: &str) {
-        for options in [options.to_owned(), format!("{options} --plan")] {
-            let ran = self.program.run(class(&options), self.files.clone());
-            assert!(ran.end.as_ref().is_err_and(|why| why.contains(cause)), "{:?}", ran.end);
-            assert!(inside("out", &ran.out).iter().all(|(path, text)| self.files[path] == *text));
-        }
-    }
-}
 
 #[test]
 fn typed_days_must_be_copied_or_dropped_on_purpose() {
     let program = Program::new();
     let typed = Folder::new(&program).with_canvas(",late days,extension", ",3,1");
     let graded = typed.gives("", ["80.00", "64.00"]);
-    graded.with_canvas(",extension", ",1").stops("", "lacks the column `late days`");
-    graded.with_canvas(",late days", ",3").stops("", "lacks the column `extension`");
+    graded
+        .with_canvas(",extension", ",1")
+        .stops("", "lacks the `late days` that the earlier one had: 3 for bo");
+    graded.with_canvas(",late days", ",3").stops("", "lacks the `extension`");
 
     graded.with_canvas(",Extension days,Days late", ",1,3").gives("", ["80.00", "64.00"]);
     let dropped = graded.with_canvas(",late days,extension", "").gives("", ["80.00"; 2]);
@@ -152,7 +67,7 @@ fn an_override_is_dropped_only_on_purpose() {
     let first = Folder::new(&program).with_table("first.csv", ADA);
     let graded = first.gives("--override ./first.csv", ["50.00", "80.00"]);
     let second = |rows: &str| graded.with_table("second.csv", rows);
-    second(BO).stops("--override ./second.csv", "first.csv has an override for ada");
+    second(BO).stops("--override ./second.csv", "first.csv would be lost: `50 of 80,Why` for ada");
 
     second(&[ADA, BO].concat()).gives("--override ./second.csv", ["50.00", "60.00"]);
     second("").gives("--override ./second.csv", ["80.00"; 2]);
@@ -166,7 +81,7 @@ fn added_points_are_dropped_only_on_purpose() {
     let program = Program::new();
     let tables = Folder::new(&program).with_table("talk.csv", TALK).with_table("essay.csv", ESSAY);
     let graded = tables.gives("--add ./talk.csv --add ./essay.csv", ["86.00", "88.00"]);
-    graded.stops("--add ./essay.csv", "the points in talk.csv would be lost");
+    graded.stops("--add ./essay.csv", "rows of talk.csv would be lost");
 
     let joined = graded.with_table("all.csv", &[TALK, ESSAY].concat());
     joined.gives("--add ./all.csv", ["86.00", "88.00"]);
@@ -198,14 +113,151 @@ fn accept_does_not_settle_an_outdated_record() {
     graded.gives("--only ada", ["80.00", "12.00"]);
 
     let record = tree::text(&graded.files, RECORD).unwrap();
-    let stale = graded.with(RECORD, record.replace("tests-weights", "others-weights"));
+    let stale = graded.with(RECORD, record.replace("tests-", "others-"));
     let changed = graded.with(SOURCE, "// Full\n");
     for outdated in [&stale, &changed] {
-        outdated.gives("--only ada", ["80.00", ""]);
-        let said = program.run(class("--only ada"), outdated.files.clone()).said;
+        let shown = outdated.gives("--only ada", ["80.00", ""]);
+        let said = outdated.output("--only ada");
         assert!(!said.contains("write `accept"), "{said}");
-        let scored = outdated.with_table("set.csv", "bo,50 of 80,Why\n");
+        let scored = shown.with_table("set.csv", "bo,50 of 80,Why\n");
         scored.gives("--only ada --override ./set.csv", ["80.00", "50.00"]);
     }
     stale.gives("", ["80.00", "12.00"]);
+}
+
+#[test]
+fn one_students_days_are_dropped_with_a_zero() {
+    let program = Program::new();
+    let list = |ada: &str, bo: &str| format!("username,late days,extension\nada,{ada}\nbo,{bo}\n");
+    let typed = Folder::new(&program).with("export.csv", list("1,1", "3,1"));
+    let graded = typed.gives("", ["80.00", "64.00"]);
+    graded.with("export.csv", list("1,1", "3,")).stops("", "`extension`");
+    graded.with("export.csv", list("1,1", "3,0")).gives("", ["80.00", "56.00"]);
+    let dropped = graded.with("export.csv", list("1,1", "0,0")).gives("", ["80.00"; 2]);
+    dropped.with("export.csv", list("1,1", ",")).gives("", ["80.00"; 2]);
+
+    // Another kind of list gives the students other ids.
+    graded.with("export.csv", "name,id\nAda Byron,ada\nBo Li,bo\n").stops("", "3 for Bo Li (bo)");
+}
+
+#[test]
+fn an_edited_file_counts_if_it_is_passed_and_the_saved_rows_if_it_is_renamed() {
+    const NEXT: &str = "ada,0,Assignment 2\nbo,0,Assignment 2\n";
+    let program = Program::new();
+    for (option, rows, saved, passed) in [
+        ("--override", "bo,50 of 100,Why\n", ["80.00", "50.00"], ["0.00"; 2]),
+        ("--add", "ada,5,Why\nbo,6,Why\n", ["85.00", "86.00"], ["80.00"; 2]),
+    ] {
+        let pass = format!("{option} ./table.csv");
+        let first = Folder::new(&program).with_canvas("", "").with_table("table.csv", rows);
+        let edited = first.gives(&pass, saved).with_table("table.csv", NEXT);
+        edited.stops("", "it now has `0,Assignment 2` for ada");
+        edited.with("table.csv", "Notes").stops("", "no longer a valid table");
+        edited.gives(&pass, passed).gives("", passed);
+        edited.without("table.csv").with_table("next.csv", NEXT).gives("", saved);
+    }
+}
+
+#[test]
+fn a_joined_report_knows_the_files_of_its_shards() {
+    let program = Program::new();
+    let folder = Folder::new(&program).with_table("set.csv", "bo,50 of 80,Why\n");
+    let shard = folder.gives("--override ./set.csv", ["80.00", "50.00"]);
+    // The shard lies one folder deeper than the joined report.
+    let mut files = Files::new();
+    for (path, content) in &shard.files {
+        files.insert(path.replace("out/", "shards/1/"), content.clone());
+    }
+    let book = files.get_mut("shards/1/gradebook.json").unwrap();
+    *book = String::from_utf8_lossy(book).replace("../set.csv", "../../set.csv").into();
+    let mut joined = folder.clone();
+    joined
+        .files
+        .extend(inside("out", &program.run("class merge ./out ./shards/1".into(), files).out));
+    joined.gives("--no-grading", ["80.00", "50.00"]);
+    joined.with_table("set.csv", "bo,60 of 80,Why\n").stops("--no-grading", "set.csv has changed");
+}
+
+#[test]
+fn two_halves_of_a_table_are_sent_into_one() {
+    let program = Program::new();
+    let ann = Folder::new(&program).with_table("ann/oral.csv", "ada,5,Talk\nbo,,Talk\n");
+    let both = ann.with_table("ben/oral.csv", "ada,,Talk\nbo,6,Talk\n");
+    both.stops("--add ./ann/oral.csv --add ./ben/oral.csv", "put the rows into one table");
+    let first = both.gives("--add ./ann/oral.csv", ["85.00", ""]);
+    first.stops("--add ./ben/oral.csv", "`5,Talk` for ada");
+    let joined = first.with_table("oral.csv", "ada,5,Talk\nbo,6,Talk\n");
+    joined.gives("--add ./oral.csv", ["85.00", "86.00"]);
+}
+
+#[test]
+fn an_old_number_of_ours_is_a_mark_of_staff_once_a_newer_one_was_imported() {
+    const SOURCE: &str = "download/bo/kv/src/lib.rs";
+    let program = Program::new();
+    let partial = Folder::new(&program).with_canvas("", "").with(SOURCE, "// Partial\n");
+    let full =
+        partial.gives("", ["80.00", "36.00"]).with(SOURCE, "// Full\n").gives("", ["80.00"; 2]);
+    let first_import = full.with_canvas("", "36").gives("", ["80.00"; 2]);
+    let second_import = first_import.with_canvas("", "80").gives("", ["80.00"; 2]);
+    second_import.with_canvas("", "36").gives("", ["80.00", ""]);
+}
+
+#[test]
+fn a_new_score_of_the_grader_questions_only_a_lower_override() {
+    let program = Program::new();
+    let late = Folder::new(&program).with_canvas(",late days,extension", ",5,");
+    let decided = late.with_table("set.csv", "bo,60 of 100,Why\n");
+    let decided = decided.gives("--override ./set.csv", ["80.00", "60.00"]);
+    decided.with_canvas(",late days,extension", ",5,2").gives("", ["80.00", "60.00"]);
+    decided.with_canvas(",late days,extension", ",5,3").gives("", ["80.00", ""]);
+}
+
+#[test]
+fn a_cell_that_stays_needs_no_submission() {
+    let program = Program::new();
+    let missing = Folder::new(&program).without("download/bo/");
+    let excused = missing.with_canvas("", "EX");
+    excused.gives("", ["80.00", "EX"]).gives("--no-grading", ["80.00", "EX"]);
+    assert!(!excused.output("--plan").contains("missing: bo"));
+
+    let marked = missing.with_canvas("", "40").gives("", ["80.00", ""]);
+    let kept = marked.with_canvas("", "40.00").with_table("set.csv", "bo,keep,By email\n");
+    kept.gives("--override ./set.csv", ["80.00", "40.00"]);
+
+    // Staff excuse a student who has a zero.
+    let zero = missing.with_canvas("", "").with_table("set.csv", "bo,0,Missing\n");
+    let zero = zero.gives("--override ./set.csv", ["80.00", "0.00"]);
+    assert!(zero.with_canvas("", "EX").output("").contains("review: bo: the roster has the mark"));
+}
+
+#[test]
+fn an_assignment_may_get_a_new_name_if_it_keeps_its_id() {
+    let program = Program::new();
+    let canvas = |title: &str| format!("Student,ID,SIS Login ID,{title}\n,11,ada,\n,12,bo,\n");
+    let blackboard = |title: &str| format!("Username,{title}\nada,\nbo,\n");
+    let exports = [
+        ["P (7)", "P: a store (7)", "Q (8)"].map(canvas),
+        ["P [Total Pts: 80] |7", "P1 [Total Pts: 80] |7", "Q [Total Pts: 80] |8"].map(blackboard),
+    ];
+    for [first, renamed, other] in exports {
+        let graded = Folder::new(&program).with("export.csv", first).gives("", ["80.00"; 2]);
+        graded.with("export.csv", renamed).gives("--no-grading", ["80.00"; 2]);
+        graded.with("export.csv", other).stops("", "name a new folder");
+    }
+    // In a plain list, a number in brackets is not an id.
+    let list = |title: &str| format!("username,{title}\nada,\nbo,\n");
+    let graded = Folder::new(&program).with("export.csv", list("P (80)")).gives("", ["80.00"; 2]);
+    graded.with("export.csv", list("Q (80)")).stops("", "name a new folder");
+}
+
+#[test]
+fn a_score_does_not_hide_a_further_file_whose_order_is_unclear() {
+    const FURTHER: &str = "download/bo_12_902_work/kv/src/lib.rs";
+    let program = Program::new();
+    let folder = Folder::new(&program).with_canvas("", "").with_table("set.csv", "bo,0,Why\n");
+    let decided = folder.gives("--override ./set.csv", ["80.00", "0.00"]);
+    // Whichever file is graded, it has the same sources.
+    let unclear = decided.with(FURTHER, "// Full\n").gives("", ["80.00", ""]);
+    unclear.without(FURTHER).gives("", ["80.00", "0.00"]);
+    unclear.with_table("set.csv", "bo,0,Both\n").gives("--override ./set.csv", ["80.00", "0.00"]);
 }

@@ -4,235 +4,267 @@ use std::process::ExitCode;
 
 use grader::model::tree::{self, Files};
 
-use super::model::{Decision, Facts, OUT_OF, Table, Work, with_header};
+use super::facts::{
+    ADA, AL, Class, Facts, Mark, NAMES, OUT_OF, Omission, Points, Row, Rows, Table, Work, decimal,
+    inside,
+};
+use super::model::{Expected, Model, Run};
 use super::program::{Program, Ran};
 
-/// A step of a semester. Its number is the position of a student.
+/// A step of a semester. A `usize` is the position of a student.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
-    /// Exports the list again, and types the late days and extensions into it.
-    TypedExport,
-    /// Exports the list again, and forgets those columns.
-    BareExport,
-    /// The student hands in a first submission, or another one.
+    /// The student hands in the next attempt. The typed days stay.
     HandIn(usize),
     Withdraw(usize),
-    Grade,
-    Only(usize),
-    /// Runs `--no-grading`. So do the next four steps, each with its table.
-    Upload,
-    /// Accepts the number of the student's last graded submission.
+    SwapTeams,
+    /// Types the days of the student's newest work.
+    TypeDays(usize),
+    /// Exports the list again, and copies all typed cells but these.
+    Export(Option<Omission>),
+    /// Imports the numbers of the last upload into the platform.
+    Import,
+    /// Staff enter a mark on the platform.
+    EnterMark(usize),
+    ClearMark(usize),
+    DropTest,
+    RaiseVersion,
+    /// Edits the student's row in a table. Only [`Step::Pass`] names the file in a command.
+    Write(usize, Points),
+    /// Writes `accept` with the number of the last report.
     Accept(usize),
-    Override(usize),
-    /// Writes an override into a file of its own, and passes only that.
-    Appeal(usize),
-    /// Passes only this table to `--add`.
-    Add(Table),
-    /// Runs both shards, and joins them in the report folder.
-    Merge,
-    /// Types the columns, runs both shards, and joins them in a new report folder.
-    MergeAnew,
-    /// Does the same, but does not repeat the second shard.
-    MergeOldShard,
-}
-
-impl Step {
-    /// Returns true if the step only changes the download or the export.
-    pub fn is_edit(self) -> bool {
-        matches!(self, Step::TypedExport | Step::BareExport | Step::HandIn(_) | Step::Withdraw(_))
-    }
-}
-
-/// The facts, and the folders in which the program has recorded them.
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub struct Instructor {
-    facts: Facts,
-    report: Files,
-    shards: [Files; 2],
-    /// True if the last run has stopped, so that the next one must name all tables.
-    has_stopped: bool,
-    /// True if some export has had days in it.
-    has_typed: bool,
-    /// True if the last step was a merge that did not stop.
-    has_just_merged: bool,
+    Reword(usize),
+    Delete(Table, usize),
+    Rename(Table),
+    /// Passes an assistant's table with the same file name, which has only this student's row.
+    PassAnother(Table, usize),
+    /// Copies the rows that were last passed into the table, if it lacks them.
+    CopyRows(Table),
+    Pass(Table),
+    Run(Run),
 }
 
 /// The description of an upload that differs from the model, or of a stop without a cause.
 pub type Fault = String;
 
-impl Instructor {
-    /// Types the first export, and grades the class with the step `first`.
-    pub fn begin(facts: Facts, first: Step, program: &Program) -> Self {
-        let mut instructor = Instructor {
-            facts,
+/// The facts, and the folders in which the program has recorded them.
+#[derive(Clone)]
+pub struct Instructor<'a> {
+    program: &'a Program,
+    pub facts: Facts,
+    model: Model,
+    report: Files,
+    /// The folders of two shards, if she grades on a cluster.
+    shards: Option<Shards>,
+    /// The numbers that the last upload has written.
+    pub written: [Option<u32>; NAMES.len()],
+    /// The output of the last command, or the message with which it stopped.
+    pub said: Result<String, String>,
+    /// The number of steps so far, which makes marks and file names unique.
+    steps: u32,
+    /// The steps that a fault shows.
+    pub log: Vec<Step>,
+}
+
+#[derive(Clone, Default)]
+struct Shards {
+    folders: [Files; 2],
+    /// The class as the shards last saw it.
+    class: Option<Class>,
+    /// True if the joined report has been run since then.
+    are_behind: bool,
+}
+
+impl<'a> Instructor<'a> {
+    pub fn new(program: &'a Program, has_cluster: bool) -> Self {
+        Instructor {
+            program,
+            facts: Facts::new(),
+            model: Model::default(),
             report: Files::new(),
-            shards: Default::default(),
-            has_stopped: false,
-            has_typed: false,
-            has_just_merged: false,
-        };
-        instructor.export(true);
-        instructor.take(first, program).unwrap();
-        instructor
+            shards: has_cluster.then(Shards::default),
+            written: Default::default(),
+            said: Ok(String::new()),
+            steps: 0,
+            log: Vec::new(),
+        }
+    }
+
+    pub fn take_all(&mut self, steps: &[Step]) -> Result<(), Fault> {
+        steps.iter().try_for_each(|step| self.take(*step))
     }
 
     /// Takes a step, and checks its result.
-    pub fn take(&mut self, step: Step, program: &Program) -> Result<(), Fault> {
-        let causes = self.causes_of_stops(step);
-        self.change_facts(step);
-        self.has_just_merged = false;
-        if step.is_edit() {
-            return Ok(());
-        }
-        let is_merge = matches!(step, Step::Merge | Step::MergeAnew | Step::MergeOldShard);
-        let ran = if is_merge { self.merge(step, program) } else { self.run(step, program) };
-        self.has_stopped = ran.end.is_err();
-        match &ran.end {
-            Err(why) if causes.iter().any(|cause| why.contains(cause)) => Ok(()),
-            Err(why) => Err(format!("the run stops without a cause: {why}")),
-            Ok(_) => {
-                for (at, student) in self.facts.students.iter_mut().enumerate() {
-                    if is_merge || step == Step::Grade || step == Step::Only(at) {
-                        student.graded = student.work;
-                    }
-                }
-                (self.report, self.has_just_merged) = (ran.out.clone(), is_merge);
-                self.compare(&ran)
-            }
-        }
-    }
-
-    fn export(&mut self, has_columns: bool) {
-        self.facts.export(has_columns);
-        self.has_typed |= self.facts.students.iter().any(|student| student.is_typed);
-    }
-
-    fn change_facts(&mut self, step: Step) {
-        let students = &mut self.facts.students;
+    pub fn take(&mut self, step: Step) -> Result<(), Fault> {
+        self.steps += 1;
+        self.log.push(step);
+        let (facts, steps) = (&mut self.facts, self.steps);
+        let class = &mut facts.class;
         match step {
-            Step::TypedExport | Step::MergeAnew | Step::MergeOldShard => self.export(true),
-            Step::BareExport => self.export(false),
+            // One file stays, because a download with only new files is another assignment's.
+            Step::HandIn(at) if class.students[at].author == AL => {}
             Step::HandIn(at) => {
-                students[at].work = Some(match students[at].work {
+                let work = &mut class.works[class.students[at].author];
+                *work = Some(match work {
                     None | Some(Work::Full) => Work::Partial,
                     Some(Work::Partial) => Work::Broken,
-                    Some(Work::Broken) => Work::Full,
+                    Some(Work::Broken) => Work::BrokenAgain,
+                    Some(Work::BrokenAgain) => Work::Full,
                 });
             }
-            Step::Withdraw(at) => students[at].work = None,
-            Step::Accept(at) => {
-                let number = students[at].graded.map_or(0, |work| students[at].earns(work));
-                students[at].decision = Some(Decision::Accept(number));
+            Step::Withdraw(ADA | AL) => {}
+            Step::Withdraw(at) => class.works[at] = None,
+            Step::SwapTeams => {
+                [ADA, AL].into_iter().for_each(|at| class.students[at].author ^= 1);
             }
-            Step::Override(at) => students[at].decision = Some(Decision::Score(6000)),
-            Step::Appeal(at) => students[at].decision = Some(Decision::Score(7000)),
-            Step::Add(table) => drop(self.facts.tables.insert(table)),
-            Step::Grade | Step::Only(_) | Step::Upload | Step::Merge => {}
+            Step::TypeDays(at) => {
+                let days = class.submission(at).map(|submission| submission.days_late());
+                class.students[at].typed_days = days.or(class.students[at].typed_days);
+            }
+            Step::Export(omission) => class.omission = omission,
+            Step::Import => {
+                for (student, number) in class.students.iter_mut().zip(self.written) {
+                    student.mark = number.map(Mark::Imported).or(student.mark);
+                }
+            }
+            // The grader never writes these hundredths.
+            Step::EnterMark(at) => class.students[at].mark = Some(Mark::Staff(steps * 10 + 1)),
+            Step::ClearMark(at) => class.students[at].mark = None,
+            Step::DropTest => class.edition.has_dropped_test = true,
+            Step::RaiseVersion => class.edition.is_raised = true,
+            Step::Write(at, points) => write(facts, at, points),
+            Step::Accept(at) => write(facts, at, Points::Accept(self.model.shown_number(at))),
+            Step::Reword(at) => {
+                facts.rows(Table::Overrides).entry(at).and_modify(|row| row.wording = steps);
+            }
+            Step::Delete(table, at) => drop(facts.rows(table).remove(&at)),
+            Step::Rename(table) => {
+                let rows = facts.disk.remove(&facts.paths[table as usize]).unwrap();
+                facts.paths[table as usize] = format!("{table:?}-{steps}.csv");
+                *facts.rows(table) = rows;
+            }
+            Step::PassAnother(table, at) => {
+                let rows = Rows::from_iter(facts.rows(table).get(&at).map(|row| (at, *row)));
+                facts.paths[table as usize].insert_str(0, &format!("assistant-{steps}/"));
+                (*facts.rows(table), facts.passes[table as usize]) = (rows, true);
+            }
+            Step::CopyRows(table) => {
+                for (at, row) in self.model.rows(table) {
+                    facts.rows(table).entry(at).or_insert(row);
+                }
+            }
+            Step::Pass(table) => facts.passes[table as usize] = true,
+            Step::Run(run) => return self.run(run).map_err(|what| self.fault(&what)),
         }
+        Ok(())
     }
 
-    /// Returns the words with which this step may stop. A step without a cause must not stop.
-    fn causes_of_stops(&self, step: Step) -> Vec<String> {
-        let Facts { students, tables, has_columns } = &self.facts;
-        let mut causes = Vec::new();
-        if self.has_typed && !has_columns {
-            causes.push("`late days`".to_owned());
+    pub fn fault(&self, what: &str) -> Fault {
+        let place = if self.shards.is_some() { " on a cluster" } else { "" };
+        format!("{:?}{place}:\n  {what}", self.log)
+    }
+
+    /// Runs a command, or the one that the manual prescribes in its place.
+    fn run(&mut self, mut run: Run) -> Result<(), Fault> {
+        if matches!(run, Run::Only(_)) && self.model.is_of_older_version(&self.facts.class) {
+            run = Run::Grade;
         }
-        match step {
-            Step::Appeal(at) => {
-                let others = students.iter().filter(|other| other.name != students[at].name);
-                let decided = others.filter(|other| other.decision.is_some());
-                causes.extend(decided.map(|other| format!("override for {}", other.name)));
-            }
-            Step::Add(table) => {
-                causes.extend(tables.iter().filter(|t| **t != table).map(|other| other.file()));
-            }
-            Step::Merge if !self.has_just_merged => causes.push("name a new folder".into()),
-            Step::MergeOldShard if !self.has_just_merged || self.lacks_days() => {
-                causes.push("run all shards".into());
-            }
-            _ => {}
+        // On a cluster, the joined report only gets points by hand. The shards get everything.
+        if let Some(shards) = &self.shards
+            && (run != Run::Upload || shards.class.as_ref() != Some(&self.facts.class))
+        {
+            (run, self.facts.passes) = (Run::Grade, [true; 2]);
         }
-        causes
-    }
-
-    /// Returns true if typing the columns again would change the export.
-    fn lacks_days(&self) -> bool {
-        let mut typed = self.facts.clone();
-        typed.export(true);
-        typed != self.facts
-    }
-
-    fn all_tables(&self) -> String {
-        let added = self.facts.tables.iter().map(|table| format!(" --add ./{}", table.file()));
-        format!("--override ./overrides.csv{}", String::from_iter(added))
-    }
-
-    /// Runs `class` with the report folder.
-    fn run(&self, step: Step, program: &Program) -> Ran {
-        let mut files = self.facts.files();
-        let how = match step {
-            Step::Grade => String::new(),
-            Step::Only(at) => format!("--only {}", self.facts.students[at].name),
-            _ => "--no-grading".into(),
+        let causes = self.model.stops(&self.facts, run);
+        let excuse = self.model.excuse(&self.facts.class, run);
+        let ran = match run {
+            Run::Grade if self.shards.is_some() => self.run_shards(),
+            Run::Grade => self.run_in(&self.report, ""),
+            Run::Only(at) => self.run_in(&self.report, &format!("--only {}", NAMES[at])),
+            Run::Upload => self.run_in(&self.report, "--no-grading"),
         };
-        let tables = match step {
-            _ if self.has_stopped => self.all_tables(),
-            Step::Accept(_) | Step::Override(_) => "--override ./overrides.csv".into(),
-            Step::Appeal(at) => {
-                let student = &self.facts.students[at];
-                let file = format!("appeal-{}.csv", student.name);
-                files.insert(file.clone(), with_header(student.override_row()));
-                format!("--override ./{file}")
+        self.said = ran.end.clone().map(|_| ran.said.clone());
+        match &ran.end {
+            Err(why) if causes.iter().any(|cause| why.contains(cause)) => Ok(()),
+            Err(why) if excuse.is_some_and(|word| why.contains(word)) => Ok(()),
+            Err(why) => Err(format!("the run stops without a cause: {why}")),
+            Ok(_) if !causes.is_empty() => Err(format!("the run does not stop at {causes:?}")),
+            Ok(_) => {
+                let expected = self.model.expect(&self.facts, run);
+                (self.report, self.facts.passes) = (ran.out.clone(), [false; 2]);
+                self.shards.iter_mut().for_each(|shards| shards.are_behind = run == Run::Upload);
+                self.compare(&ran, expected)
             }
-            Step::Add(table) => format!("--add ./{}", table.file()),
-            _ => String::new(),
-        };
-        files.extend(inside("out", &self.report));
-        program.run(class(&format!("{how} {tables}")), files)
+        }
     }
 
-    /// Runs the shards, and joins them. Returns the first stop, or else the result of `merge`.
-    fn merge(&mut self, step: Step, program: &Program) -> Ran {
-        let has_old_shard = step == Step::MergeOldShard && !self.shards[1].is_empty();
-        for at in 0..if has_old_shard { 1 } else { 2 } {
-            let mut files = self.facts.files();
-            files.extend(inside("out", &self.shards[at]));
-            let options = format!("--shard {}/2 {}", at + 1, self.all_tables());
-            let ran = program.run(class(&options), files);
+    /// Runs `class` with this report folder.
+    fn run_in(&self, folder: &Files, options: &str) -> Ran {
+        let mut command = class(options);
+        for table in Table::ALL.into_iter().filter(|table| self.facts.passes[*table as usize]) {
+            command += &format!(" {} ./{}", table.option(), self.facts.paths[table as usize]);
+        }
+        let mut files = self.facts.files(&self.program.record());
+        files.extend(inside("out", folder));
+        self.program.run_on(self.facts.class.edition, command, files)
+    }
+
+    /// Runs the shards, and joins them in a new folder. Returns the first stop, or else the result
+    /// of `merge`.
+    fn run_shards(&mut self) -> Ran {
+        let mut shards = self.shards.clone().unwrap();
+        let mut files = Files::new();
+        for (number, folder) in (1..).zip(&mut shards.folders) {
+            let ran = self.run_in(folder, &format!("--shard {number}/2"));
             if ran.end.is_err() {
                 return ran;
             }
-            self.shards[at] = ran.out;
+            files.extend(inside(&number.to_string(), &ran.out));
+            *folder = ran.out;
         }
-        let mut files = inside("1", &self.shards[0]);
-        files.extend(inside("2", &self.shards[1]));
-        if step == Step::Merge {
-            files.extend(inside("out", &self.report));
+        if shards.are_behind {
+            self.model.allow_reviews();
         }
-        program.run("class merge ./out ./1 ./2".into(), files)
+        self.shards = Some(Shards { class: Some(self.facts.class.clone()), ..shards });
+        self.program.run("class merge ./out ./1 ./2".into(), files)
     }
 
-    /// Checks that each cell has the model's number, and that exactly the empty ones need review.
-    fn compare(&self, ran: &Ran) -> Result<(), Fault> {
+    /// Checks each cell, the list of reviews and the exit code.
+    fn compare(&mut self, ran: &Ran, expected: [Expected; NAMES.len()]) -> Result<(), Fault> {
         let upload = tree::text(&ran.out, "roster.csv").unwrap().replace('"', "");
-        let mut needs_review = false;
-        for (student, row) in self.facts.students.iter().zip(upload.lines().skip(2)) {
-            let (name, expected) = (student.name, self.facts.cell(student));
-            let cell = row.rsplit(',').next().unwrap();
-            if cell != expected {
-                return Err(format!("{name} has {cell:?} instead of {expected:?}"));
+        assert_eq!(upload.lines().count(), 2 + NAMES.len(), "{upload}");
+        let mut faults = Vec::new();
+        for (at, row) in upload.lines().skip(2).enumerate() {
+            let (name, cell) = (NAMES[at], row.rsplit(',').next().unwrap());
+            let review = ran.said.lines().find(|l| l.starts_with(&format!("review: {name}:")));
+            let is_listed = review.is_some();
+            let is_right = match expected[at] {
+                Expected::Review(_) => is_listed,
+                _ => !is_listed || self.model.may_ask(at),
+            };
+            self.written[at] = match expected[at] {
+                Expected::Number(number) if !is_listed => Some(number),
+                _ => None,
+            };
+            let number = self.written[at].or(self.facts.class.students[at].mark.map(Mark::number));
+            if !is_right || cell != number.map(decimal).unwrap_or_default() {
+                let review = review.unwrap_or("no review");
+                faults.push(format!("{name} has {cell:?} and {review}; right: {:?}", expected[at]));
+            } else if !is_listed {
+                self.model.settle(at, expected[at]);
             }
-            let is_listed = ran.said.contains(&format!("review: {name}:"));
-            if is_listed != cell.is_empty() {
-                return Err(format!("{name} has {cell:?}, but the run says:\n{}", ran.said));
-            }
-            needs_review |= is_listed;
         }
-        assert_eq!(upload.lines().count(), 2 + self.facts.students.len(), "{upload}");
-        let code = if needs_review { ExitCode::FAILURE } else { ExitCode::SUCCESS };
-        if ran.end == Ok(code) { Ok(()) } else { Err(format!("the run ends with {:?}", ran.end)) }
+        let code =
+            if ran.said.contains("review: ") { ExitCode::FAILURE } else { ExitCode::SUCCESS };
+        faults.extend((ran.end != Ok(code)).then(|| format!("the run ends with {:?}", ran.end)));
+        if faults.is_empty() { Ok(()) } else { Err(faults.join("\n  ")) }
     }
+}
+
+fn write(facts: &mut Facts, student: usize, points: Points) {
+    let is_added = matches!(points, Points::Penalty(_));
+    let rows = facts.rows(if is_added { Table::Penalties } else { Table::Overrides });
+    rows.entry(student).or_insert(Row { points, wording: 0 }).points = points;
 }
 
 /// Returns the command of "A semester" with more options.
@@ -240,9 +272,4 @@ pub fn class(options: &str) -> String {
     // Without --work, each run would ask cargo for its target folder.
     let folders = "./download --out ./out --work ./work";
     format!("class {folders} --roster ./export.csv --out-of {OUT_OF} {options}")
-}
-
-/// Returns the files as the content of a folder.
-pub fn inside(folder: &str, files: &Files) -> Files {
-    files.iter().map(|(path, content)| (format!("{folder}/{path}"), content.clone())).collect()
 }

@@ -1,184 +1,260 @@
-//! The facts about a class of three, and the cells that follow from them. The model knows nothing
-//! of report folders. All numbers are hundredths of a point.
+//! What an instructor expects of each run. The model knows nothing of report folders. It knows what
+//! she has read in the reports, and what she had read when she made each decision.
+//!
+//! - A decision holds while the student's situation is the one that she saw. Once that has changed
+//!   in a way that could change her mind, only a review is right.
+//! - Nothing that she has typed vanishes, and no edit of a table is ignored. Such a run must stop.
+//! - She is not asked again about a student for whom nothing has changed.
 
-use std::collections::BTreeSet;
-use std::fmt::Write;
+use super::facts::{
+    Class, Facts, Mark, NAMES, OUT_OF, Omission, Points, Row, Rows, Submission, Table, Work,
+};
+use super::program::Edition;
 
-use grader::model::tree::Files;
-
-/// The column's points for a full solution. The tables for `--add` fill the rest of 100.
-pub const OUT_OF: u32 = 80;
-
-/// The versions of a submission.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Work {
-    /// It does not compile, so it needs review.
-    Broken,
-    Partial,
-    Full,
+/// The commands that write an upload.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Run {
+    Grade,
+    /// Runs `--only` with this student.
+    Only(usize),
+    /// Runs `--no-grading`.
+    Upload,
 }
 
-impl Work {
-    /// Returns the points of the toy course, which has 10.
-    fn points(self) -> u32 {
-        match self {
-            Work::Broken => 150,
-            Work::Partial => 600,
-            Work::Full => 1000,
-        }
-    }
+/// The right result for a student.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Expected {
+    Number(u32),
+    /// The cell stays, without a review.
+    Kept,
+    /// The cell stays, and the student is listed for this reason.
+    Review(&'static str),
 }
 
-/// A student's row in the table of overrides.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Decision {
-    Accept(u32),
-    Score(u32),
+/// What a report shows about a student.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+struct Situation {
+    author: usize,
+    submission: Option<Submission>,
+    /// The points of the tests less the late days, if the submission is graded.
+    earned: Option<u32>,
+    mark: Option<Mark>,
 }
 
-/// A table for `--add`, which gives everybody the same points.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Table {
-    Report,
-    Bonus,
+/// What the instructor remembers about a student.
+#[derive(Debug, Clone, Default)]
+struct Memory {
+    graded: Option<Submission>,
+    /// The situation in the last report.
+    shown: Option<Situation>,
+    /// The row for `--override`, and the situation that it answers.
+    decision: Option<(Row, Situation)>,
+    /// The typed days, and the submission that they are about.
+    days: Option<(u32, Option<Submission>)>,
+    /// The student or team whose work she believes to count.
+    author: usize,
+    /// The last mark of staff that she has had replaced.
+    replaced: Option<Mark>,
+    /// True if something has changed since the last number, so that a review would be no surprise.
+    may_ask: bool,
 }
 
-impl Table {
-    fn points(self) -> u32 {
-        match self {
-            Table::Report => 1000,
-            Table::Bonus => 500,
-        }
-    }
-
-    pub fn file(self) -> String {
-        format!("{self:?}.csv")
-    }
+#[derive(Debug, Clone, Default)]
+pub struct Model {
+    students: [Memory; 7],
+    /// The path and the rows with which each [`Table`] was last passed.
+    passed: [Option<(String, Rows)>; 2],
+    /// The course with which the class was last graded.
+    edition: Edition,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Student {
-    pub name: &'static str,
-    /// The days by which each of the student's submissions is late.
-    days: u32,
-    extension: u32,
-    /// The newest submission.
-    pub work: Option<Work>,
-    /// The submission that was graded last.
-    pub graded: Option<Work>,
-    /// True if the days are typed into the present export.
-    pub is_typed: bool,
-    pub decision: Option<Decision>,
-}
-
-impl Student {
-    /// Returns the column's points for this work, less the late days.
-    pub fn earns(&self, work: Work) -> u32 {
-        let percent = 100 - 10 * (self.days - self.extension);
-        work.points() * OUT_OF / 10 * percent / 100
-    }
-
-    /// Returns the student's row for `--override`, or an empty string.
-    pub fn override_row(&self) -> String {
-        let points = match self.decision {
-            None => return String::new(),
-            Some(Decision::Accept(number)) => format!("accept {}", decimal(number)),
-            Some(Decision::Score(number)) => format!("{} of 100", decimal(number)),
-        };
-        format!("{},{points},Decided\n", self.name)
-    }
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Facts {
-    pub students: [Student; 3],
-    pub tables: BTreeSet<Table>,
-    /// True if the present export has the columns that the instructor types.
-    pub has_columns: bool,
-}
-
-impl Facts {
-    /// Ada is on time, and solves everything. Bo is late, and has handed in `bo`. Cy has an
-    /// extension that is too short, and has handed in nothing yet.
-    pub fn new(bo: Option<Work>) -> Self {
-        let student = |name, days, extension, work| Student {
-            name,
-            days,
-            extension,
-            work,
-            graded: None,
-            is_typed: false,
-            decision: None,
-        };
-        let students = [
-            student("ada", 0, 0, Some(Work::Full)),
-            student("bo", 3, 0, bo),
-            student("cy", 2, 1, None),
-        ];
-        Facts { students, tables: BTreeSet::new(), has_columns: false }
-    }
-
-    /// Exports the list again, and perhaps types the days of the late submissions into it.
-    pub fn export(&mut self, has_columns: bool) {
-        self.has_columns = has_columns;
-        for student in &mut self.students {
-            student.is_typed = has_columns && student.work.is_some() && student.days > 0;
-        }
-    }
-
-    /// Returns the text of a student's cell, which is empty while a person must decide.
-    pub fn cell(&self, student: &Student) -> String {
-        self.number(student).map(decimal).unwrap_or_default()
-    }
-
-    fn number(&self, student: &Student) -> Option<u32> {
-        let added: u32 = self.tables.iter().map(|table| table.points()).sum();
-        if let Some(Decision::Score(number)) = student.decision {
-            return Some(number + added);
-        }
-        let work = student.work.filter(|_| student.graded == student.work)?;
-        let number = student.earns(work);
-        let is_settled = match student.decision {
-            Some(Decision::Accept(accepted)) => accepted == number,
-            _ => work != Work::Broken,
-        };
-        let are_days_known = student.days == 0 || student.is_typed;
-        (is_settled && are_days_known).then_some(number + added)
-    }
-
-    /// Returns Canvas's download and export, and the instructor's tables.
-    pub fn files(&self) -> Files {
-        let mut files = Files::new();
-        let typed = if self.has_columns { ",late days,extension" } else { "" };
-        let mut export = format!("Student,ID,SIS Login ID,P (7){typed}\nPoints Possible,,,100\n");
-        for (id, student) in (11..).zip(&self.students) {
-            let Student { name, days, extension, .. } = student;
-            let cells =
-                if student.is_typed { format!(",{days},{extension}") } else { String::new() };
-            writeln!(export, ",{id},{name},{cells}").unwrap();
-            if let Some(work) = student.work {
-                let late = if *days > 0 { "_LATE" } else { "" };
-                let upload = 900 + work as u32;
-                let path = format!("download/{name}{late}_{id}_{upload}_work/kv/src/lib.rs");
-                files.insert(path, format!("// {work:?}\n// By {name}.\n").into());
+impl Model {
+    /// Returns a word for each cause at which a run must stop. Its message must have one of them.
+    pub fn stops(&self, facts: &Facts, run: Run) -> Vec<String> {
+        let mut causes = Vec::new();
+        causes.extend(facts.class.omission.map(|omission| match omission {
+            Omission::Columns | Omission::BosDays => "`late days`".to_owned(),
+            Omission::BosExtension => "`extension`".to_owned(),
+        }));
+        for at in Table::ALL.map(|table| table as usize) {
+            let Some((path, rows)) = &self.passed[at] else { continue };
+            let present = &facts.disk[&facts.paths[at]];
+            let is_edited = facts.disk.get(path).is_some_and(|now| now != rows);
+            let lacks_a_row = rows.keys().any(|student| !present.contains_key(student));
+            let is_other_file = facts.paths[at] != *path && !present.is_empty();
+            let is_lost = if facts.passes[at] { is_other_file && lacks_a_row } else { is_edited };
+            if is_lost {
+                causes.extend(path.rsplit('/').next().map(String::from));
             }
         }
-        files.insert("export.csv".into(), export.into());
-        let overrides = self.students.iter().map(Student::override_row).collect();
-        files.insert("overrides.csv".into(), with_header(overrides));
-        for table in &self.tables {
-            let row = |s: &Student| format!("{},{},{table:?}\n", s.name, decimal(table.points()));
-            files.insert(table.file(), with_header(self.students.iter().map(row).collect()));
+        let is_newly_dropped =
+            facts.class.edition.has_dropped_test && !self.edition.has_dropped_test;
+        if run == Run::Upload && is_newly_dropped {
+            causes.push("weight".into());
         }
-        files
+        causes
+    }
+
+    /// Returns a word with which a run may stop, although it could also go on.
+    pub fn excuse(&self, class: &Class, run: Run) -> Option<&'static str> {
+        (run == Run::Upload && self.is_of_older_version(class)).then(|| class.edition.version())
+    }
+
+    pub fn is_of_older_version(&self, class: &Class) -> bool {
+        class.edition.is_raised != self.edition.is_raised
+    }
+
+    /// Returns the rows that were last passed.
+    pub fn rows(&self, table: Table) -> Rows {
+        self.passed[table as usize].clone().map(|(_, rows)| rows).unwrap_or_default()
+    }
+
+    /// Returns the number that the last report proposed for a student.
+    pub fn shown_number(&self, student: usize) -> u32 {
+        self.students[student].shown.and_then(|shown| shown.earned).unwrap_or(0)
+    }
+
+    /// Returns true if a review is right, although the student could also get the expected result.
+    pub fn may_ask(&self, student: usize) -> bool {
+        self.students[student].may_ask
+    }
+
+    /// Allows a review of everybody, because the next report knows less than the instructor.
+    pub fn allow_reviews(&mut self) {
+        self.students.iter_mut().for_each(|memory| memory.may_ask = true);
+    }
+
+    /// Notes that a student was not listed for review.
+    pub fn settle(&mut self, student: usize, expected: Expected) {
+        let memory = &mut self.students[student];
+        memory.may_ask = false;
+        let mark = memory.shown.and_then(|shown| shown.mark);
+        match (expected, &mut memory.decision) {
+            (Expected::Kept, Some((_, saw))) => saw.mark = mark,
+            _ => memory.replaced = mark,
+        }
+    }
+
+    /// Follows a run that does not stop. Returns the right result for each student.
+    pub fn expect(&mut self, facts: &Facts, run: Run) -> [Expected; NAMES.len()] {
+        for at in Table::ALL.map(|table| table as usize).into_iter().filter(|at| facts.passes[*at])
+        {
+            self.passed[at] = Some((facts.paths[at].clone(), facts.disk[&facts.paths[at]].clone()));
+        }
+        self.edition = facts.class.edition;
+        let [overrides, penalties] = Table::ALL.map(|table| self.rows(table));
+        std::array::from_fn(|at| {
+            let memory = &mut self.students[at];
+            if run == Run::Grade || run == Run::Only(at) {
+                memory.graded = facts.class.submission(at);
+            }
+            let now = situation(&facts.class, at, memory.graded);
+            memory.read(now, overrides.get(&at).copied(), facts.class.students[at].typed_days);
+            match (memory.expect(now), penalties.get(&at).map(|row| row.points)) {
+                (Expected::Number(number), Some(Points::Penalty(penalty))) => {
+                    Expected::Number(number.saturating_sub(penalty))
+                }
+                (expected, _) => expected,
+            }
+        })
     }
 }
 
-/// Returns a table of points by hand.
-pub fn with_header(rows: String) -> Vec<u8> {
-    format!("student,points,reason\n{rows}").into()
+fn situation(class: &Class, at: usize, graded: Option<Submission>) -> Situation {
+    let (student, submission) = (&class.students[at], class.submission(at));
+    let days = student.typed_days.unwrap_or(0).saturating_sub(student.extension.unwrap_or(0));
+    let earns = |Submission { work, .. }| {
+        // The toy course has 10 points.
+        let points = match (work, class.edition.has_dropped_test) {
+            (Work::Broken | Work::BrokenAgain, false) => 150,
+            (Work::Broken | Work::BrokenAgain, true) => 200,
+            (Work::Partial, false) => 450,
+            (Work::Partial, true) => 600,
+            (Work::Full, _) => 1000,
+        };
+        points * OUT_OF / 10 * (100 - 10 * days) / 100
+    };
+    let earned = submission.filter(|_| submission == graded).map(earns);
+    Situation { author: student.author, submission, earned, mark: student.mark }
 }
 
-fn decimal(hundredths: u32) -> String {
-    format!("{}.{:02}", hundredths / 100, hundredths % 100)
+impl Memory {
+    /// Notes the decisions that a command brings, and the report that it writes.
+    fn read(&mut self, now: Situation, row: Option<Row>, typed_days: Option<u32>) {
+        // She has decided before this report was written.
+        let saw = self.shown.unwrap_or(now);
+        if self.shown.is_none() {
+            self.author = now.author;
+        }
+        if row != self.decision.map(|(row, _)| row) {
+            self.decision = row.map(|row| (row, saw));
+            if let Some(Row { points, .. }) = row {
+                self.author = saw.author;
+                if let (Points::Accept(_), Some((_, about))) = (points, &mut self.days) {
+                    *about = saw.submission;
+                }
+            }
+        }
+        // She reads the days off the platform, so they are about the newest work.
+        let has_new_days = typed_days != self.days.map(|(days, _)| days);
+        if has_new_days {
+            self.days = typed_days.map(|days| (days, now.submission));
+        }
+        let has_other_work = saw.submission != now.submission;
+        self.may_ask |= row.is_some() && (has_other_work || saw.earned != now.earned);
+        self.may_ask |= self.days.is_some() && !has_new_days && has_other_work;
+        self.shown = Some(now);
+    }
+
+    fn expect(&self, now: Situation) -> Expected {
+        let points = self.decision.map(|(row, _)| row.points);
+        let saw = self.decision.map(|(_, saw)| saw);
+        if now.author != self.author {
+            return Expected::Review("the team has changed");
+        }
+        if saw.is_some_and(|saw| saw.submission != now.submission) {
+            return Expected::Review("the decision was about other work");
+        }
+        let saw_mark = saw.and_then(|saw| saw.mark);
+        if points == Some(Points::Keep) {
+            let has_vanished = saw_mark.is_some() && now.mark.is_none();
+            return if has_vanished {
+                Expected::Review("the mark is gone")
+            } else {
+                Expected::Kept
+            };
+        }
+        if matches!(now.mark, Some(Mark::Staff(_)))
+            && ![saw_mark, self.replaced].contains(&now.mark)
+        {
+            return Expected::Review("staff have entered a mark");
+        }
+        if let Some((Points::Score(score), saw)) = points.zip(saw) {
+            if now.earned != saw.earned && now.earned > Some(score) {
+                return Expected::Review("the tests now give more than the override");
+            }
+            return Expected::Number(score);
+        }
+        self.expect_of_tests(now, points)
+    }
+
+    fn expect_of_tests(&self, now: Situation, points: Option<Points>) -> Expected {
+        let Some((submission, earned)) = now.submission.zip(now.earned) else {
+            return Expected::Review("the work is missing, or not graded");
+        };
+        match self.days {
+            None if submission.days_late() > 0 => return Expected::Review("the days are unknown"),
+            Some((_, about)) if about != now.submission => {
+                return Expected::Review("the days were typed for other work");
+            }
+            _ => {}
+        }
+        match (points, submission.work) {
+            (Some(Points::Accept(number)), _) if number != earned => {
+                Expected::Review("another number was accepted")
+            }
+            (None, Work::Broken | Work::BrokenAgain) => Expected::Review("it does not compile"),
+            _ => Expected::Number(earned),
+        }
+    }
 }

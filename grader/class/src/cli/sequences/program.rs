@@ -3,17 +3,18 @@
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::Mutex;
+use std::sync::{Mutex, OnceLock};
 
 use anyhow::Result;
 use author::handout;
 use clap::Parser;
 use grader::grading::verdict::Status;
+use grader::model::base::BASE;
 use grader::model::course::{Course, Stage};
 use grader::model::tree::{self, Files};
-use grader::model::workspace::Workspace;
+use grader::model::workspace::{COURSE, Workspace};
 use tempfile::TempDir;
 
 use crate::cli::{self, Cli, Command, Context};
@@ -33,38 +34,64 @@ pub struct Ran {
     pub out: Files,
 }
 
+/// The instructor's changes to the toy course.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub struct Edition {
+    /// True if the second test has the weight 0.
+    pub has_dropped_test: bool,
+    /// True if the version is newer than that of the students' starter.
+    pub is_raised: bool,
+}
+
+impl Edition {
+    pub fn version(self) -> &'static str {
+        if self.is_raised { "0.0.2" } else { "0.0.1" }
+    }
+}
+
 /// The program `grade-class`, with a folder of its own.
 pub struct Program {
     home: TempDir,
-    backend: Recorded,
+    courses: HashMap<Edition, OnceLock<Recorded>>,
     /// The results so far. Many sequences run the same command on the same files.
-    known: Mutex<HashMap<(String, Files), Ran>>,
+    known: Mutex<HashMap<(Edition, String, Files), Ran>>,
 }
 
 impl Program {
     pub fn new() -> Self {
-        let home = TempDir::new().unwrap();
-        let toy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/toy");
-        let root = home.path().join("course");
-        tree::sync(&root, &tree::read_course(&toy).unwrap()).unwrap();
-        let reference = Workspace::find(&root).unwrap();
-        let course = reference.course().unwrap();
-        let starter = handout::starter(&reference, &course, &handout::Scope::default()).unwrap();
-        Program { home, backend: Recorded { course, starter }, known: Mutex::default() }
+        let editions = [false, true].into_iter().flat_map(|has_dropped_test| {
+            [false, true].map(|is_raised| Edition { has_dropped_test, is_raised })
+        });
+        let courses = editions.map(|edition| (edition, OnceLock::new())).collect();
+        Program { home: TempDir::new().unwrap(), courses, known: Mutex::default() }
+    }
+
+    fn course(&self, edition: Edition) -> &Recorded {
+        self.courses[&edition].get_or_init(|| Recorded::new(self.home.path(), edition))
+    }
+
+    /// Returns the file in which a submission names the starter that it was written for.
+    pub fn record(&self) -> Files {
+        Files::from([(BASE.into(), self.course(Edition::default()).starter[BASE].clone())])
     }
 
     /// Runs a command in a folder with these files. `./` stands for that folder.
     pub fn run(&self, command: String, files: Files) -> Ran {
-        let key = (command, files);
+        self.run_on(Edition::default(), command, files)
+    }
+
+    /// Works like [`Program::run`], with a changed course.
+    pub fn run_on(&self, edition: Edition, command: String, files: Files) -> Ran {
+        let key = (edition, command, files);
         if let Some(ran) = self.known.lock().unwrap().get(&key) {
             return ran.clone();
         }
-        let ran = self.execute(&key.0, &key.1);
+        let ran = self.execute(self.course(edition), &key.1, &key.2);
         self.known.lock().unwrap().insert(key, ran.clone());
         ran
     }
 
-    fn execute(&self, command: &str, files: &Files) -> Ran {
+    fn execute(&self, backend: &Recorded, command: &str, files: &Files) -> Ran {
         let folder = TempDir::new_in(&self.home).unwrap();
         tree::write(folder.path(), files).unwrap();
         let words = command.split_whitespace().map(|word| match word.strip_prefix("./") {
@@ -74,12 +101,13 @@ impl Program {
         let Cli { command, class, .. } = Cli::try_parse_from(words).unwrap();
         let said = RefCell::new(String::new());
         let say = |text: &str| said.borrow_mut().push_str(text);
-        let here = self.home.path().join("course");
+        let here = backend.root.clone();
         let end = match command {
             Some(Command::Merge { out, shards }) => cli::merge(&out, &shards, &say),
-            _ => cli::grade(class, true, &Context { here, backend: &self.backend, say: &say }),
+            _ => cli::grade(class, true, &Context { here, backend, say: &say }),
         };
-        let end = end.map_err(|e| format!("{e:#}"));
+        let place = folder.path().canonicalize().unwrap().display().to_string();
+        let end = end.map_err(|e| format!("{e:#}").replace(&place, "."));
         Ran { end, said: said.take(), out: lasting(&folder.path().join("out")) }
     }
 }
@@ -96,11 +124,30 @@ fn lasting(out: &Path) -> Files {
 
 /// Looks up the verdicts of a submission by the name in its first line.
 struct Recorded {
+    root: PathBuf,
+    edition: Edition,
     course: Course,
     starter: Files,
 }
 
 impl Recorded {
+    fn new(home: &Path, edition: Edition) -> Self {
+        const TEST: &str = "after = \"1.get\"\nweight = ";
+        let toy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/toy");
+        let mut files = tree::read_course(&toy).unwrap();
+        let mut text = tree::text(&files, COURSE).unwrap().replace("0.0.1", edition.version());
+        if edition.has_dropped_test {
+            text = text.replace(&format!("{TEST}1"), &format!("{TEST}0"));
+        }
+        files.insert(COURSE.into(), text.into());
+        let root = home.join(format!("course-{}-{}", edition.version(), edition.has_dropped_test));
+        tree::sync(&root, &files).unwrap();
+        let reference = Workspace::find(&root).unwrap();
+        let course = reference.course().unwrap();
+        let starter = handout::starter(&reference, &course, &handout::Scope::default()).unwrap();
+        Recorded { root, edition, course, starter }
+    }
+
     fn stages(&self) -> Vec<&Stage> {
         self.course.stages.iter().collect()
     }
@@ -119,7 +166,7 @@ impl Backend for Recorded {
     ) -> Result<Score> {
         let conditions = Conditions {
             course: self.course.version.clone(),
-            rules: "tests-weights".into(),
+            rules: format!("tests-{}", self.edition.has_dropped_test),
             rustc: "none".into(),
             sandbox: "none".into(),
             stages: self.stages().iter().map(|stage| stage.id.clone()).collect(),
@@ -135,13 +182,14 @@ impl Backend for Recorded {
 
 fn recorded(accepted: &Accepted, mut score: Score) -> Score {
     let source = tree::text(&accepted.sources, "kv/src/lib.rs").unwrap();
-    let (passed, flag) = match source.lines().next() {
-        Some("// Broken") => (1, Some("kv does not compile".to_owned())),
-        Some("// Partial") => (3, None),
-        Some("// Full") => (4, None),
+    let (passed, flag): (&[usize], _) = match source.lines().next() {
+        Some("// Broken" | "// BrokenAgain") => (&[0], Some("kv does not compile".to_owned())),
+        Some("// Partial") => (&[0, 2], None),
+        Some("// Full") => (&[0, 1, 2, 3], None),
         other => panic!("no verdicts are recorded for {other:?}"),
     };
-    for test in score.stages.iter_mut().flat_map(|stage| &mut stage.tests).take(passed) {
+    let tests = score.stages.iter_mut().flat_map(|stage| &mut stage.tests);
+    for (_, test) in tests.enumerate().filter(|(at, _)| passed.contains(at)) {
         test.ours.verdict = Status::Pass;
     }
     score.flags.extend(flag.into_iter().chain(accepted.flags.clone()));

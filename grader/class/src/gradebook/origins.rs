@@ -1,0 +1,122 @@
+//! Remembers the file from which each saved table of points was read.
+//!
+//! The saved rows are the truth, and a file counts only when a command names it: by now it may hold
+//! the rows of the next assignment. But it may also hold a correction, so a file that differs from
+//! its saved rows stops the run. A file that is gone does not.
+//!
+//! The paths are absolute in memory, and relative to the report folder on disk. So an assignment's
+//! folder can move, and `merge` can write its report anywhere.
+
+use std::path::{Component, Path, PathBuf};
+
+use grader::model::given::some;
+use serde::{Deserialize, Serialize};
+
+use super::manual::{self, Kind, Manual};
+use super::{Gradebook, Options};
+
+/// The file of a saved table.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Origin {
+    kind: Kind,
+    /// The name that the table's rows have in [`Manual::table`].
+    table: String,
+    path: PathBuf,
+    /// True if this command names the file.
+    #[serde(skip)]
+    is_passed: bool,
+}
+
+impl Origin {
+    /// Makes the path relative to `folder`, which is a real path.
+    pub fn leave(&mut self, folder: &Path) {
+        for (steps, ancestor) in folder.ancestors().enumerate() {
+            if let Ok(rest) = self.path.strip_prefix(ancestor) {
+                // JSON has no place for other bytes than UTF-8.
+                self.path = ("../".repeat(steps) + &rest.to_string_lossy()).into();
+                return;
+            }
+        }
+    }
+
+    /// Undoes [`Origin::leave`].
+    pub fn enter(&mut self, folder: &Path) {
+        let mut path = folder.to_owned();
+        for part in self.path.components() {
+            match part {
+                Component::ParentDir => drop(path.pop()),
+                part => path.push(part),
+            }
+        }
+        self.path = path;
+    }
+}
+
+impl Gradebook {
+    /// Notes the files that a command names. Their rows must be in the rules already.
+    pub(super) fn note_origins(&mut self, options: &Options) {
+        let origin = |kind, table, path: &Path| Origin {
+            kind,
+            table,
+            // A pipe has no real path.
+            path: path.canonicalize().unwrap_or(path.to_owned()),
+            is_passed: true,
+        };
+        let overrides = options.overrides.iter();
+        let overrides = overrides.map(|path| origin(Kind::Override, manual::file_name(path), path));
+        let tables = self.rules.tables.iter().zip(&options.additions);
+        let tables = tables.map(|(table, path)| origin(Kind::Addition, table.name.clone(), path));
+        let passed: Vec<Origin> = overrides.chain(tables).collect();
+        self.origins.retain(|old| passed.iter().all(|new| new.kind != old.kind));
+        self.origins.extend(passed);
+        self.origins.sort_by_key(|origin| origin.kind);
+    }
+
+    /// Returns true if this command names the file of a table in the `earlier` run.
+    pub(super) fn passes_again(&self, earlier: &Gradebook, kind: Kind, table: &str) -> bool {
+        let mut passed = self.origins.iter().filter(|new| new.is_passed && new.kind == kind);
+        match earlier.origins.iter().find(|old| old.kind == kind && old.table == table) {
+            Some(old) => passed.any(|new| new.path == old.path),
+            // Earlier releases saved only the name. The tables of all exams have the same one.
+            None => {
+                let is_exam = earlier.rules.tables.iter().any(|t| t.is_exam && t.name == table);
+                !is_exam && passed.any(|new| new.path.ends_with(table))
+            }
+        }
+    }
+
+    /// Returns a reason to stop for each file that this command does not name, and that has other
+    /// rows than the saved ones.
+    pub(super) fn edited_files(&self) -> Vec<String> {
+        let unnamed = self.origins.iter().filter(|old| !old.is_passed && old.path.is_file());
+        let stop = |origin: &Origin| {
+            let how = match origin.kind {
+                Kind::Override => "--override",
+                Kind::Addition => "--add, beside your other tables",
+            };
+            Some(format!(
+                "{} has changed since it was passed: {}. If it is still about this assignment, pass it again with {how}. To go on with the saved rows instead, rename the file",
+                origin.path.display(),
+                self.edits(origin)?
+            ))
+        };
+        unnamed.filter_map(stop).collect()
+    }
+
+    /// Describes how a file differs from its saved rows, if it does.
+    fn edits(&self, origin: &Origin) -> Option<String> {
+        let Ok(present) = manual::read(&origin.path, origin.kind) else {
+            return Some("it is no longer a valid table".into());
+        };
+        let line = |row: &Manual| format!("{} for {}", row.text(), row.name());
+        let saved = self.rules.rows(origin.kind).iter().filter(|row| row.table == origin.table);
+        let saved: Vec<String> = saved.map(line).collect();
+        let present: Vec<String> = present.iter().map(line).collect();
+        let mut edits = Vec::new();
+        for (verb, these, those) in [("now has", &present, &saved), ("lacks", &saved, &present)] {
+            let rows: Vec<&String> = these.iter().filter(|row| !those.contains(row)).collect();
+            edits.extend((!rows.is_empty()).then(|| format!("it {verb} {}", some(&rows))));
+        }
+        (!edits.is_empty()).then(|| edits.join(", and "))
+    }
+}

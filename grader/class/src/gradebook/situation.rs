@@ -1,0 +1,108 @@
+//! The facts that a report shows about a student, and on which the instructor decides.
+
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::Gradebook;
+use super::history::{History, plain};
+use super::plan::{Plan, Row};
+use crate::record::{self, GradingResult, Score};
+use crate::regrade::{self, CHANGED};
+use crate::{sum, tracks};
+
+/// A student's situation in one report.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Situation {
+    pub work: Work,
+    /// The doubts about which of the student's files count.
+    pub doubts: Vec<String>,
+    /// The last group whose files have counted for the student, or an empty string.
+    pub group: String,
+    /// The tests' points less the late days, in the column's points, if the work is graded.
+    pub number: Option<f64>,
+    pub typed_days: Option<f64>,
+    /// The mark in the export, [made plain](plain).
+    pub mark: Option<String>,
+}
+
+/// Identifies a submission, or its absence.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Work {
+    /// The name in the download, or an empty string.
+    pub upload: String,
+    /// The hash of the sources or the reason for their refusal, or `None` until they are graded.
+    sources: Option<String>,
+    /// The version of the course, on which that hash depends.
+    version: String,
+}
+
+impl Work {
+    pub fn is_same(&self, other: &Work) -> bool {
+        self.sources == other.sources && (self.sources.is_some() || self.upload == other.upload)
+    }
+
+    /// Returns true if the `next` report has this work under another hash. Only the name can tell
+    /// that, after the work was graded for the first time or with another version of the course.
+    pub fn becomes(&self, next: &Work) -> bool {
+        self.upload == next.upload && (self.sources.is_none() || self.version != next.version)
+    }
+}
+
+impl Plan<'_> {
+    /// Returns the present situation of a student. `seen` is that of the last report.
+    pub(super) fn situation(
+        &self,
+        row: &Row<'_>,
+        record: &Score,
+        seen: Option<&Situation>,
+    ) -> Situation {
+        let has_flag = |flag: &str| record.flags.iter().any(|other| other == flag);
+        let sources = match &record.result {
+            _ if has_flag(CHANGED) => None,
+            GradingResult::Refused { why } => Some(why.clone()),
+            _ => Some(record.sources.clone()),
+        };
+        let kept_percent = 100.0 - self.deduction(row.late_days.unwrap_or(0.0));
+        let number = (record.points + record.extra) * kept_percent / 100.0 * self.factor();
+        let is_graded = sources.is_some() && record.result == GradingResult::Graded;
+        let version = tracks::version(&record.conditions).to_owned();
+        let work = match seen {
+            // Nobody has compared a stale record with the download.
+            Some(seen) if has_flag(regrade::STALE) => seen.work.clone(),
+            _ => Work { upload: row.entry.upload.clone(), sources, version },
+        };
+        let group = match seen {
+            Some(seen) if row.entry.group.is_empty() => seen.group.clone(),
+            _ => row.entry.group.clone(),
+        };
+        Situation {
+            work,
+            doubts: row.entry.flags.clone(),
+            group,
+            number: is_graded.then(|| sum::round(number)),
+            typed_days: row.typed_days,
+            mark: row.mark.as_deref().map(plain),
+        }
+    }
+}
+
+impl Gradebook {
+    /// Takes the situations from the last reports, if their release did not save any.
+    pub(super) fn adopt_situations(&mut self, out: &Path) {
+        let mut sources = regrade::published_sources(out);
+        sources.retain(|id, _| self.history.get(id).is_none_or(History::is_new) && self.lists(id));
+        // A damaged record is graded again, and a refused roster is replaced. Neither stops a run.
+        let records = record::load(out, |id| sources.contains_key(id)).unwrap_or_default();
+        let Some(Ok(plan)) = records.first().map(|record| self.plan(record.worth)) else { return };
+        let mut history = self.history.clone();
+        for mut record in records {
+            // An interrupted run may have replaced the record since then.
+            record.sources.clone_from(&sources[&record.id]);
+            let row = &plan.rows[record.id.as_str()];
+            let situation = plan.situation(row, &record, None);
+            history.entry(record.id).or_default().adopt(row, situation);
+        }
+        self.history = history;
+    }
+}
