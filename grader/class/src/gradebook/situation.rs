@@ -8,7 +8,7 @@ use super::Gradebook;
 use super::history::{History, plain};
 use super::plan::{Plan, Row};
 use crate::record::{self, GradingResult, Score};
-use crate::regrade::{self, CHANGED};
+use crate::regrade::{self, CHANGED, STALE};
 use crate::{sum, tracks};
 
 /// A student's situation in one report.
@@ -58,8 +58,11 @@ impl Plan<'_> {
         seen: Option<&Situation>,
     ) -> Situation {
         let has_flag = |flag: &str| record.flags.iter().any(|other| other == flag);
+        // Nobody has compared a stale record with the download, so only the name can tell.
+        let stale = seen.map(|seen| &seen.work).filter(|_| has_flag(STALE));
+        let has_new_name = stale.is_some_and(|work| work.upload != row.entry.upload);
         let sources = match &record.result {
-            _ if has_flag(CHANGED) => None,
+            _ if has_flag(CHANGED) || has_new_name => None,
             GradingResult::Refused { why } => Some(why.clone()),
             _ => Some(record.sources.clone()),
         };
@@ -67,9 +70,8 @@ impl Plan<'_> {
         let number = (record.points + record.extra) * kept_percent / 100.0 * self.factor();
         let is_graded = sources.is_some() && record.result == GradingResult::Graded;
         let version = tracks::version(&record.conditions).to_owned();
-        let work = match seen {
-            // Nobody has compared a stale record with the download.
-            Some(seen) if has_flag(regrade::STALE) => seen.work.clone(),
+        let work = match stale {
+            Some(work) if !has_new_name => work.clone(),
             _ => Work { upload: row.entry.upload.clone(), sources, version },
         };
         let group = match seen {

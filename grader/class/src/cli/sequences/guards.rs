@@ -56,7 +56,16 @@ fn a_group_whose_column_has_vanished_needs_review() {
     folder.files.clear();
     let folder = folder.with("download/red/kv/src/lib.rs", "// Full\n");
     let graded = folder.with("export.csv", "id,group\nada,red\nbo,red\n").gives("", ["80.00"; 2]);
-    graded.with("export.csv", "id\nada\nbo\n").gives("--no-grading", ["", ""]);
+    let ungrouped = graded.with("export.csv", "id\nada\nbo\n").gives("--no-grading", ["", ""]);
+
+    let alone = ungrouped.with("export.csv", "id,group\nada,red\nbo,\n");
+    alone.with("download/bo/kv/src/lib.rs", "// Partial\n").gives("", ["80.00", "36.00"]);
+
+    // The column comes back with the teams of the next assignment.
+    let regrouped = ungrouped.with("export.csv", "id,group\nada,red\nbo,blue\n");
+    let regrouped = regrouped.with("download/blue/kv/src/lib.rs", "// Partial\n");
+    let restored = regrouped.gives("", ["80.00", ""]).without("download/blue/");
+    restored.with("export.csv", "id,group\nada,red\nbo,red\n").gives("", ["80.00"; 2]);
 }
 
 #[test]
@@ -260,4 +269,17 @@ fn a_score_does_not_hide_a_further_file_whose_order_is_unclear() {
     let unclear = decided.with(FURTHER, "// Full\n").gives("", ["80.00", ""]);
     unclear.without(FURTHER).gives("", ["80.00", "0.00"]);
     unclear.with_table("set.csv", "bo,0,Both\n").gives("--override ./set.csv", ["80.00", "0.00"]);
+}
+
+#[test]
+fn a_zero_does_not_hide_late_work_behind_a_stale_record() {
+    const RECORD: &str = "out/submissions/bo/score.json";
+    let program = Program::new();
+    let missing = Folder::new(&program).without("download/bo/");
+    let zero = missing.with_table("set.csv", "bo,0,Missing\n");
+    let zero = zero.gives("--override ./set.csv", ["80.00", "0.00"]);
+    let record = tree::text(&zero.files, RECORD).unwrap();
+    let stale = zero.with(RECORD, record.replace("tests-", "others-"));
+    stale.gives("--only ada", ["80.00", "0.00"]);
+    stale.with("download/bo/kv/src/lib.rs", "// Full\n").gives("--only ada", ["80.00", ""]);
 }

@@ -254,8 +254,9 @@ impl<'a> Instructor<'a> {
                 self.model.settle(at, expected[at]);
             }
         }
-        let code =
-            if ran.said.contains("review: ") { ExitCode::FAILURE } else { ExitCode::SUCCESS };
+        // `--only` also asks for a look if its record differs from the earlier one.
+        let asks = ran.said.contains("review: ") || ran.said.contains("DIFFERS");
+        let code = if asks { ExitCode::FAILURE } else { ExitCode::SUCCESS };
         faults.extend((ran.end != Ok(code)).then(|| format!("the run ends with {:?}", ran.end)));
         if faults.is_empty() { Ok(()) } else { Err(faults.join("\n  ")) }
     }

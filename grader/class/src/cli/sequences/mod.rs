@@ -164,7 +164,8 @@ fn seeded_semesters_give_the_expected_uploads() {
             round.push(*rng.pick(&[GRADE, GRADE, UPLOAD, UPLOAD, Step::Run(Run::Only(BO))]));
             instructor.take_all(&round)?;
             while instructor.said.is_err() {
-                instructor.obey(*rng.pick(&[0, 1]))?;
+                // The shards would not learn of a file that is renamed between two of their runs.
+                instructor.obey(if has_cluster { 0 } else { *rng.pick(&[0, 1]) })?;
             }
         }
         Ok(())
