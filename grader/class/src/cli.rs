@@ -71,7 +71,7 @@ struct Class {
     /// Grade only this submission, even if it has a record, and compare the result with that record
     #[arg(long, value_name = "ID")]
     only: Option<String>,
-    /// Grade the I-th of N parts of the class; a student stays in one part when others join or leave
+    /// Grade the I-th of N parts of the class; students keep their part when others join
     #[arg(long, value_name = "I/N", value_parser = shard, default_value = "1/1", conflicts_with = "only")]
     shard: (usize, usize),
     /// Stop building and testing submissions this long after the start; the rest is undecided

@@ -1,9 +1,9 @@
 //! Keeps the first rule: a decision by hand holds only for what the instructor saw.
 //!
-//! A zero answers missing work, and typed days are about one attempt. So the report folder remembers
-//! the [`Situation`] that each decision answers, and [`History::check`] asks for a review when it
-//! has changed. A new or edited row answers the *last* report, and not the run that reads it,
-//! because the instructor has written it before that run.
+//! A zero answers missing work, and typed days are about one attempt. So the report folder
+//! remembers the [`Situation`] that each decision answers, and [`History::check`] asks for a review
+//! when it has changed. A new or edited row answers the *last* report, and not the run that reads
+//! it, because the instructor has written it before that run.
 //!
 //! An export does not say who wrote a mark. So the folder also remembers the numbers that it has
 //! written, and a regrade may replace those. Any other mark needs a row that has seen it.
@@ -70,8 +70,8 @@ impl History {
         (!is_decided && !self.marks.contains(&mark)).then_some(text)
     }
 
-    /// Moves on to the report that shows `now`. Returns a reason for a review for each decision that
-    /// no longer fits. Each reason says what has changed, and how to end the review.
+    /// Moves on to the report that shows `now`. Returns a reason for a review for each decision
+    /// that no longer fits. Each reason says what has changed, and how to end the review.
     pub fn check(&mut self, row: &Row<'_>, now: Situation, cell: Cell) -> Vec<String> {
         self.follow(row, &now);
         let then = self.settled.as_ref().unwrap_or(&now);
@@ -110,7 +110,7 @@ impl History {
         ))
     }
 
-    /// Notes what the instructor has decided since the last report, and which numbers were imported.
+    /// Notes the decisions and the imports since the last report.
     fn follow(&mut self, row: &Row<'_>, now: &Situation) {
         let overrides = row.overrides();
         let is_accepted_anew = row.has_word(Word::Accept) && overrides != self.overrides;
@@ -151,6 +151,7 @@ pub(super) struct Cell {
     pub total: Option<f64>,
 }
 
+/// Returns the reason for a review if the student has a score, `accept` or `keep` that is outdated.
 fn outdated_override(
     row: &Row<'_>,
     then: &Situation,

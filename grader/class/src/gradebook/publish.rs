@@ -307,8 +307,8 @@ impl Plan<'_> {
     }
 }
 
-/// Applies `accept` or `keep`, which turns the reasons for a review into notes. Returns false if the
-/// student has no such row, or if it accepts another number.
+/// Applies `accept` or `keep`, which turns the reasons for a review into notes. Returns false if
+/// the student has no such row, or if it accepts another number.
 fn apply_word(
     row: &Row<'_>,
     numbers: Numbers,

@@ -31,8 +31,8 @@ impl Gradebook {
         (!ids.is_empty()).then(|| some(&ids))
     }
 
-    /// Returns a student for whom another shard's download has other files. The late days of the one
-    /// must not be applied to the record of the other.
+    /// Returns a student for whom another shard's download has other files. The late days of the
+    /// one must not be applied to the record of the other.
     pub fn with_other_files<'a>(&self, other: &'a Gradebook) -> Option<&'a str> {
         let differs = |theirs: &&Entry| {
             self.entries.iter().any(|ours| ours.id == theirs.id && ours.upload != theirs.upload)

@@ -23,8 +23,8 @@ fn marks(class: &Class) -> Vec<String> {
     roster.lines().skip(1).map(|row| row.rsplit(',').next().unwrap().to_owned()).collect()
 }
 
-/// Ada is a day late, and has 1 added point. Bo's score is accepted, Cy has a zero for missing work,
-/// and Di keeps a mark of staff.
+/// Ada is a day late, and has 1 added point. Bo's score is accepted, Cy has a zero for missing
+/// work, and Di keeps a mark of staff.
 #[test]
 fn a_report_folder_of_0_1_18_or_0_1_19_keeps_its_decisions() {
     let class = Class::new();

@@ -11,8 +11,8 @@
 //!
 //! The [`program`] is the real one, from its command line to its files. Only the builds and the
 //! tests of submissions are replaced. Each command runs in a new place, so every step also moves
-//! the assignment's folder. [`guards`], [`shards`] and [`releases`] test single cases that the model
-//! has no facts for.
+//! the assignment's folder. [`guards`], [`shards`] and [`releases`] test single cases that the
+//! model has no facts for.
 
 mod advice;
 mod facts;
