@@ -219,7 +219,7 @@ fn the_commands_of_the_page_lead_to_the_upload() {
     let forgetful = format!("{EXPORT}if {}then exit 1; fi\n", page.upload);
     let upload = [EXPORT, LATE_DAYS, page.upload].concat();
     let said = follow(&class, &[&begin, &grade, &forgetful, &upload, page.appeal]);
-    assert!(said.contains("error: the roster lacks the column `late days`"), "{said}");
+    assert!(said.contains("error: the roster lacks the `late days`"), "{said}");
     assert!(said.contains("identical to the earlier record"), "{said}");
     assert_upload(&class, 1, ["100.00", "45.00"]);
 }
