@@ -99,7 +99,7 @@ fn modify(request: &Request) -> Result<Modify, Refusal> {
 }
 
 /// Checks that all keys are in the region, and that all ranges start in it. A range is cut at the
-/// region's end, and the client deletes the rest of it in the next region.
+/// region's end. The gRPC services refuse a range whose sender would not delete the rest.
 ///
 /// # Errors
 /// `KeyNotInRegion`.

@@ -22,4 +22,23 @@ impl<S: Storage> RawApi<S> {
         self.storage.write(&context(request.context.as_ref()), vec![delete]).await?;
         Ok(RawDeleteRangeResponse::default())
     }
+
+    /// Works like [`RawApi::raw_delete_range`], but refuses a range that would be cut.
+    #[cfg(feature = "server")]
+    pub(crate) async fn delete_whole_range(
+        &self,
+        request: RawDeleteRangeRequest,
+    ) -> Result<RawDeleteRangeResponse> {
+        use crate::engine::Direction;
+        use crate::server::check_whole_range;
+
+        // An invalid request is refused in every region.
+        parse_cf(&request.cf)?;
+        let range = keys::raw_range(&request.start_key, &request.end_key);
+        let reader = self.storage.reader(&context(request.context.as_ref())).await?;
+        let advice = "give it an end key, and send each region its own part";
+        check_whole_range(&reader, &range, Direction::Forward, advice)?;
+        drop(reader);
+        self.raw_delete_range(request).await
+    }
 }

@@ -274,7 +274,7 @@ impl<S: Storage> Tikv for TikvService<S> {
         &self,
         request: Request<RawDeleteRangeRequest>,
     ) -> Answer<RawDeleteRangeResponse> {
-        self.write(request, |raw, r| async move { raw.raw_delete_range(r).await }).await
+        self.write(request, |raw, r| async move { raw.delete_whole_range(r).await }).await
     }
 
     async fn raw_compare_and_swap(
