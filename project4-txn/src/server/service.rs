@@ -1,8 +1,8 @@
 //! The store's gRPC service, with the transactional calls.
 //!
 //! [`respond`] puts errors into the response. Errors that the response has no field for become a
-//! gRPC status, as in project 1. [`Client`] and [`repeat_error`] work around the mistakes of official
-//! clients.
+//! gRPC status, as in project 1. [`Client`], [`guide_java`] and [`repeat_error`] work around the
+//! mistakes of official clients.
 //!
 //! # A write always runs to its end
 //!
@@ -55,7 +55,7 @@ use super::shortage::Refusal;
 use super::stages::Part;
 use super::tracked::{Skipping, Tracker, Writer};
 use crate::api::{self, TxnApi, respond};
-use crate::workarounds::{Client, repeat_error};
+use crate::workarounds::{Client, StoreRequest, guide_java, repeat_error};
 
 /// The service `tikvpb.Tikv` over a storage: the raw calls of project 1, and the transactional
 /// calls. Clones share all state.
@@ -141,20 +141,44 @@ impl<S: Storage> TxnService<S> {
 type Answer<R> = Result<Response<R>, Status>;
 
 impl<S: Storage> TxnService<S> {
+    /// Runs a call, with the corrections for a Java client that has reached the wrong store.
+    async fn serve<Q: StoreRequest, F: Future<Output = Answer<Q::Response>>>(
+        &self,
+        mut request: Request<Q>,
+        call: impl FnOnce(Request<Q>) -> F,
+    ) -> Answer<Q::Response> {
+        let correct = guide_java(&mut request, |context| {
+            self.regions.as_ref().is_some_and(|regions| regions.check(Some(context)).is_err())
+        });
+        let mut response = call(request).await?;
+        correct(response.get_mut());
+        Ok(response)
+    }
+
     /// Runs a handler if the cluster has transactions and the holes of its `part` are written.
     /// Converts its result to the gRPC response.
-    async fn answer<R: api::Response>(
+    async fn answer<Q, R, F>(
         &self,
         part: Part,
-        handler: impl Future<Output = crate::Result<R>>,
-    ) -> Answer<R> {
+        request: Request<Q>,
+        handler: impl FnOnce(Q, Call) -> F,
+    ) -> Answer<R>
+    where
+        Q: StoreRequest<Response = R>,
+        R: api::Response,
+        F: Future<Output = crate::Result<R>>,
+    {
         let is_raw_only = self.regions.as_ref().is_some_and(|regions| regions.pd.is_raw_only());
-        let result = match part.require() {
-            _ if is_raw_only => Err(Error::Refused(NO_TRANSACTIONS.into()).into()),
-            Ok(()) => handler.await,
-            Err(why) => Err(Error::Refused(why).into()),
+        let run = |request: Request<Q>| async move {
+            let call = Call::of(&request);
+            let result = match part.require() {
+                _ if is_raw_only => Err(Error::Refused(NO_TRANSACTIONS.into()).into()),
+                Ok(()) => handler(request.into_inner(), call).await,
+                Err(why) => Err(Error::Refused(why).into()),
+            };
+            respond(result).map(Response::new).map_err(|error| status_of(&error))
         };
-        respond(result).map(Response::new).map_err(|error| status_of(&error))
+        self.serve(request, run).await
     }
 
     /// Works like `answer`, but runs the handler to its end even if the client disconnects.
@@ -165,118 +189,120 @@ impl<S: Storage> TxnService<S> {
         handler: impl FnOnce(Q) -> F,
     ) -> Answer<R>
     where
+        Q: StoreRequest<Response = R>,
         R: api::Response + prost::Message + 'static,
         F: Future<Output = crate::Result<R>> + Send + 'static,
     {
-        let call = Call::of(&request);
-        self.answer(part, call.to_the_end(handler(request.into_inner()))).await
+        self.answer(part, request, |r, call| call.to_the_end(handler(r))).await
     }
 }
 
 #[tonic::async_trait]
 impl<S: Storage> Tikv for TxnService<S> {
     async fn raw_get(&self, request: Request<RawGetRequest>) -> Answer<RawGetResponse> {
-        self.raw.raw_get(request).await
+        self.serve(request, |r| self.raw.raw_get(r)).await
     }
 
     async fn raw_batch_get(
         &self,
         request: Request<RawBatchGetRequest>,
     ) -> Answer<RawBatchGetResponse> {
-        self.raw.raw_batch_get(request).await
+        self.serve(request, |r| self.raw.raw_batch_get(r)).await
     }
 
     async fn raw_get_key_ttl(
         &self,
         request: Request<RawGetKeyTtlRequest>,
     ) -> Answer<RawGetKeyTtlResponse> {
-        self.raw.raw_get_key_ttl(request).await
+        self.serve(request, |r| self.raw.raw_get_key_ttl(r)).await
     }
 
     async fn raw_put(&self, request: Request<RawPutRequest>) -> Answer<RawPutResponse> {
-        self.raw.raw_put(request).await
+        self.serve(request, |r| self.raw.raw_put(r)).await
     }
 
     async fn raw_batch_put(
         &self,
         request: Request<RawBatchPutRequest>,
     ) -> Answer<RawBatchPutResponse> {
-        self.raw.raw_batch_put(request).await
+        self.serve(request, |r| self.raw.raw_batch_put(r)).await
     }
 
     async fn raw_delete(&self, request: Request<RawDeleteRequest>) -> Answer<RawDeleteResponse> {
-        self.raw.raw_delete(request).await
+        self.serve(request, |r| self.raw.raw_delete(r)).await
     }
 
     async fn raw_batch_delete(
         &self,
         request: Request<RawBatchDeleteRequest>,
     ) -> Answer<RawBatchDeleteResponse> {
-        self.raw.raw_batch_delete(request).await
+        self.serve(request, |r| self.raw.raw_batch_delete(r)).await
     }
 
     async fn raw_delete_range(
         &self,
         request: Request<RawDeleteRangeRequest>,
     ) -> Answer<RawDeleteRangeResponse> {
-        self.raw.raw_delete_range(request).await
+        self.serve(request, |r| self.raw.raw_delete_range(r)).await
     }
 
     async fn raw_scan(&self, request: Request<RawScanRequest>) -> Answer<RawScanResponse> {
-        self.raw.raw_scan(request).await
+        self.serve(request, |r| self.raw.raw_scan(r)).await
     }
 
     async fn raw_batch_scan(
         &self,
         request: Request<RawBatchScanRequest>,
     ) -> Answer<RawBatchScanResponse> {
-        self.raw.raw_batch_scan(request).await
+        self.serve(request, |r| self.raw.raw_batch_scan(r)).await
     }
 
     async fn raw_checksum(
         &self,
         request: Request<RawChecksumRequest>,
     ) -> Answer<RawChecksumResponse> {
-        self.raw.raw_checksum(request).await
+        self.serve(request, |r| self.raw.raw_checksum(r)).await
     }
 
     async fn raw_compare_and_swap(
         &self,
         request: Request<RawCasRequest>,
     ) -> Answer<RawCasResponse> {
-        self.raw.raw_compare_and_swap(request).await
+        self.serve(request, |r| self.raw.raw_compare_and_swap(r)).await
     }
 
     async fn kv_get(&self, request: Request<GetRequest>) -> Answer<GetResponse> {
-        self.answer(Part::Transactions, self.reading().kv_get(request.into_inner())).await
+        let txn = self.reading();
+        self.answer(Part::Transactions, request, |r, _| txn.kv_get(r)).await
     }
 
     async fn kv_batch_get(&self, request: Request<BatchGetRequest>) -> Answer<BatchGetResponse> {
-        let (txn, call) = (self.reading(), Call::of(&request));
-        let read = portions::batch_get(txn, request.into_inner(), call);
-        self.answer(Part::Transactions, read).await.map(repeat_error)
+        let read = |r, call| portions::batch_get(self.reading(), r, call);
+        self.answer(Part::Transactions, request, read).await.map(repeat_error)
     }
 
-    async fn kv_scan(&self, mut request: Request<ScanRequest>) -> Answer<ScanResponse> {
-        Client::of(&request).accept_any_store(request.get_mut().context.as_mut());
-        let (txn, call) = (self.reading(), Call::of(&request));
-        let scan = portions::scan(txn, request.into_inner(), call.clone());
-        self.answer(Part::Recovery, call.scan(scan)).await
+    async fn kv_scan(&self, request: Request<ScanRequest>) -> Answer<ScanResponse> {
+        let client = Client::of(&request);
+        let scan = |r, call: Call| async move {
+            client.check_scan(&self.txn, &r).await?;
+            call.clone().scan(portions::scan(self.reading(), r, call)).await
+        };
+        self.answer(Part::Recovery, request, scan).await
     }
 
     async fn kv_scan_lock(&self, request: Request<ScanLockRequest>) -> Answer<ScanLockResponse> {
-        let (txn, call, request) = (self.txn.clone(), Call::of(&request), request.into_inner());
-        self.answer(Part::Transactions, call.scan(async move { txn.kv_scan_lock(request).await }))
-            .await
+        let txn = self.txn.clone();
+        let scan = |r, call: Call| call.scan(async move { txn.kv_scan_lock(r).await });
+        self.answer(Part::Transactions, request, scan).await
     }
 
     async fn mvcc_get_by_key(
         &self,
         request: Request<MvccGetByKeyRequest>,
     ) -> Answer<MvccGetByKeyResponse> {
-        let (txn, call) = (self.txn.clone(), Call::of(&request));
-        let versions = async move { txn.mvcc_get_by_key(request.into_inner()).await };
-        self.answer(Part::Transactions, call.scan(versions)).await
+        let txn = self.txn.clone();
+        let versions = |r, call: Call| call.scan(async move { txn.mvcc_get_by_key(r).await });
+        self.answer(Part::Transactions, request, versions).await
     }
 
     async fn kv_prewrite(&self, mut request: Request<PrewriteRequest>) -> Answer<PrewriteResponse> {
@@ -314,9 +340,8 @@ impl<S: Storage> Tikv for TxnService<S> {
 
     async fn kv_pessimistic_rollback(
         &self,
-        mut request: Request<PessimisticRollbackRequest>,
+        request: Request<PessimisticRollbackRequest>,
     ) -> Answer<PessimisticRollbackResponse> {
-        Client::of(&request).accept_any_store(request.get_mut().context.as_mut());
         let txn = self.txn.clone();
         let release = |r| async move { txn.kv_pessimistic_rollback(r).await };
         self.write(Part::Transactions, request, release).await.map(repeat_error)
@@ -350,9 +375,8 @@ impl<S: Storage> Tikv for TxnService<S> {
 
     async fn kv_resolve_lock(
         &self,
-        mut request: Request<ResolveLockRequest>,
+        request: Request<ResolveLockRequest>,
     ) -> Answer<ResolveLockResponse> {
-        Client::of(&request).accept_any_store(request.get_mut().context.as_mut());
         let txn = self.txn.clone();
         let resolve = |r| async move { txn.kv_resolve_lock(r).await };
         self.write(Part::Recovery, request, resolve).await.map(repeat_error)
@@ -372,37 +396,40 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<DeleteRangeRequest>,
     ) -> Answer<DeleteRangeResponse> {
-        let txn = self.txn.clone();
-        self.write(Part::Transactions, request, |r| async move { txn.kv_delete_range(r).await })
-            .await
+        let (txn, client) = (self.txn.clone(), Client::of(&request));
+        let delete = |r| async move {
+            client.check_deletion(&txn, &r).await?;
+            txn.kv_delete_range(r).await
+        };
+        self.write(Part::Transactions, request, delete).await
     }
 
     async fn unsafe_destroy_range(
         &self,
         request: Request<UnsafeDestroyRangeRequest>,
     ) -> Answer<UnsafeDestroyRangeResponse> {
-        let (txn, regions, call) = (self.txn.clone(), self.regions.clone(), Call::of(&request));
-        let destroy = async move {
+        let (txn, regions) = (self.txn.clone(), self.regions.clone());
+        let destroy = |r| async move {
             match regions {
-                Some(regions) => regions.destroy(request.get_ref()).await,
-                None => txn.unsafe_destroy_range(request.into_inner()).await,
+                Some(regions) => regions.destroy(&r).await,
+                None => txn.unsafe_destroy_range(r).await,
             }
         };
-        self.answer(Part::Transactions, call.to_the_end(destroy)).await.map(repeat_error)
+        self.write(Part::Transactions, request, destroy).await.map(repeat_error)
     }
 
     async fn get_lock_wait_info(
         &self,
         request: Request<GetLockWaitInfoRequest>,
     ) -> Answer<GetLockWaitInfoResponse> {
-        let waits = async {
+        let waits = |r: GetLockWaitInfoRequest, _| async move {
             if let Some(regions) = &self.regions {
-                regions.check(request.get_ref().context.as_ref())?;
+                regions.check(r.context.as_ref())?;
             }
             let entries = self.txn.lock_waits().edges();
             Ok(GetLockWaitInfoResponse { entries, ..Default::default() })
         };
-        self.answer(Part::Transactions, waits).await
+        self.answer(Part::Transactions, request, waits).await
     }
 
     async fn split_region(
@@ -412,7 +439,8 @@ impl<S: Storage> Tikv for TxnService<S> {
         let Some(regions) = &self.regions else {
             return Err(Status::unimplemented("this store has one region that cannot be split"));
         };
-        regions.split(request.into_inner()).await.map(Response::new)
+        let split = async |r: Request<_>| regions.split(r.into_inner()).await.map(Response::new);
+        self.serve(request, split).await
     }
 
     async fn kv_flush(&self, request: Request<FlushRequest>) -> Answer<FlushResponse> {

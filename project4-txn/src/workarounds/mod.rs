@@ -1,16 +1,17 @@
 //! Workarounds for the mistakes of official clients.
 //!
-//! Nothing here is a lesson, and no hole depends on it. Each case changes a request before the
-//! ordinary handler sees it, or that handler's answer. A store recognizes a client by its user
-//! agent. Any other client gets TiKV's answer. The first two cases apply to all programs that use
-//! tonic, because forks of the Rust client have other versions of it.
+//! Nothing here is a lesson, and no hole depends on it. Each case changes or refuses a request
+//! before the ordinary handler sees it, or changes that handler's answer. A store recognizes a client
+//! by its user agent, whatever its version, because forks and later builds inherit a mistake. Any
+//! other client gets the ordinary answer.
 //!
 //! | client | its mistake | the store | file |
 //! |---|---|---|---|
 //! | Rust 0.4.0 | reports `txn_not_found` to its user | waits for the primary itself | `status.rs` |
 //! | Rust 0.4.0 | its `gc` overlooks a missing secondary | lets it ask again | `status.rs` |
-//! | Rust 0.4.0, Python 0.0.4 | commits a key that it has only checked | locks that key | `requests.rs` |
-//! | Java 3.3.5 | keeps the connection to an old leader | does not compare the store | `requests.rs` |
+//! | Rust 0.4.0, Python 0.0.4 | commits a key that it only checks | locks that key | `checked_keys.rs` |
+//! | Rust 0.3.0 | sends a reverse scan to only one region | refuses it | `requests.rs` |
+//! | Java 3.3.5 | sends a request to another store than it names | serves or redirects it | `java.rs` |
 //! | Go c3b50791b9fb, Java 3.3.5 | overlooks an error | repeats it in another field | `overlooked.rs` |
 //!
 //! The last case needs no recognition: the error also stays where TiKV puts it. Raw calls have
@@ -21,12 +22,18 @@
 //!
 //! Mistakes that no answer can prevent are listed in `docs/src/clients.md`.
 
+mod checked_keys;
+#[cfg(feature = "server")]
+mod java;
 #[cfg(feature = "server")]
 mod overlooked;
 #[cfg(feature = "server")]
 mod requests;
 mod status;
 
+pub(crate) use checked_keys::locks_only_checked_keys;
+#[cfg(feature = "server")]
+pub(crate) use java::{StoreRequest, guide_java};
 #[cfg(feature = "server")]
 pub(crate) use overlooked::repeat_error;
 #[cfg(feature = "server")]

@@ -1,22 +1,23 @@
-//! Recognizes the client that has sent a request, and corrects the request for it.
+//! Recognizes the client that has sent a request, and chooses the checks and answers for it.
 
 use proto::kvrpcpb::{
-    CheckTxnStatusRequest, CheckTxnStatusResponse, Context, Mutation, Op, PrewriteRequest,
+    CheckTxnStatusRequest, CheckTxnStatusResponse, DeleteRangeRequest, ScanRequest,
 };
 use standalone::Storage;
+use standalone::engine::Direction;
+use standalone::server::check_whole_range;
 use tonic::Request;
 
-use crate::{Result, TxnApi};
+use crate::mvcc::key;
+use crate::{Result, TxnApi, commands};
 
 /// The sender of a request. A user agent names only the client's gRPC library.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Client {
-    /// The crate `tikv-client` 0.4.0, or the Python package 0.0.4, which wraps an older commit.
+    /// A program with any version of tonic: the crate `tikv-client`, one of its forks, or the Python
+    /// package that wraps it. Our own client and stores are among them, so a workaround for this
+    /// client must not harm a correct program.
     Rust,
-    /// A program with another version of tonic: a fork of the Rust client, or our own client. It may
-    /// not know `txn_not_found`, like the collector of `tinykv` 0.1.18. It gets no additional lock,
-    /// because it may never commit one.
-    Tonic,
     /// `tikv-client-java` 3.3.5.
     Java,
     /// Any other client.
@@ -26,48 +27,48 @@ pub(crate) enum Client {
 impl Client {
     pub(crate) fn of<T>(request: &Request<T>) -> Client {
         match request.metadata().get("user-agent").and_then(|agent| agent.to_str().ok()) {
-            Some(agent) if agent.starts_with("tonic/0.10.") => Client::Rust,
-            Some(agent) if agent.starts_with("tonic/") => Client::Tonic,
+            Some(agent) if agent.starts_with("tonic/") => Client::Rust,
             Some(agent) if agent.starts_with("grpc-java") => Client::Java,
             _ => Client::Other,
         }
     }
 
-    /// Appends a `Lock` for each `CheckNotExists` of the Rust client. The check itself stays.
+    /// Refuses a reverse scan of the Rust client whose lower bound is in an earlier region. Version
+    /// 0.3.0 asks only the region of the upper bound, and takes the answer for the whole range. As in
+    /// TiKV, an empty bound means the start of the region.
     ///
-    /// After `insert` and `delete`, a key is only checked, and gets no lock. But this client also
-    /// makes it the primary or a secondary, and commits it. Without a lock, that commit fails for all
-    /// keys of its request, and a store that finishes an async commit rolls back an acknowledged one.
-    ///
-    /// Test: `each_short_program_of_the_rust_client_gives_what_a_map_gives`.
-    pub(crate) fn lock_checked_keys(self, request: &mut PrewriteRequest) {
-        if self != Client::Rust {
-            return;
+    /// Test: `a_reverse_scan_of_the_rust_client_ends_in_its_region`.
+    pub(crate) async fn check_scan<S: Storage>(
+        self,
+        txn: &TxnApi<S>,
+        request: &ScanRequest,
+    ) -> Result<()> {
+        if self != Client::Rust || !request.reverse || request.end_key.is_empty() {
+            return Ok(());
         }
-        let lock = |checked: &Mutation| Mutation {
-            op: Op::Lock.into(),
-            key: checked.key.clone(),
-            ..Default::default()
-        };
-        let checked = request.mutations.iter().filter(|m| m.op() == Op::CheckNotExists);
-        let locks: Vec<Mutation> = checked.map(lock).collect();
-        request.mutations.extend(locks);
+        let reader = txn.open(&request.context.clone().unwrap_or_default()).await?;
+        let (range, direction) = commands::scan_range(request);
+        let advice = "scan forward, or use version 0.4 of the crate tikv-client";
+        Ok(check_whole_range(&reader, &range, direction, advice)?)
     }
 
-    /// Removes the store's id from a context of the Java client, so that it is not compared.
+    /// Refuses a deletion that continues in another region, as TiKV does. Our own stores are exempt:
+    /// for UnsafeDestroyRange, they send the rest of the range to each region in turn. The Rust
+    /// client, which has their user agent, lacks this call.
     ///
-    /// In KvScan, KvResolveLock and KVPessimisticRollback, this client looks up the new leader, but
-    /// keeps its connection to the old one. Only `not_leader` replaces that connection. After
-    /// `store_not_match`, it repeats the call there until it gives up. The region, its epoch and
-    /// the leadership are still checked, so a wrong store never serves the call.
-    ///
-    /// Test: `the_java_client_follows_each_change`.
-    pub(crate) fn accept_any_store(self, context: Option<&mut Context>) {
-        if self == Client::Java
-            && let Some(peer) = context.and_then(|context| context.peer.as_mut())
-        {
-            peer.store_id = 0;
+    /// Test: `only_our_stores_may_delete_a_part_of_a_transactional_range`.
+    pub(crate) async fn check_deletion<S: Storage>(
+        self,
+        txn: &TxnApi<S>,
+        request: &DeleteRangeRequest,
+    ) -> Result<()> {
+        if self == Client::Rust {
+            return Ok(());
         }
+        let reader = txn.open(&request.context.clone().unwrap_or_default()).await?;
+        let range = key::range(&request.start_key, &request.end_key);
+        let advice = "send each region its own part, or use UnsafeDestroyRange";
+        Ok(check_whole_range(&reader, &range, Direction::Forward, advice)?)
     }
 
     /// Returns the status of a transaction, in a form that this client can handle.
@@ -77,7 +78,7 @@ impl Client {
         request: CheckTxnStatusRequest,
     ) -> Result<CheckTxnStatusResponse> {
         match self {
-            Client::Rust | Client::Tonic => txn.check_txn_status_with_grace(request).await,
+            Client::Rust => txn.check_txn_status_with_grace(request).await,
             Client::Java | Client::Other => txn.check_txn_status_as_tikv(request).await,
         }
     }

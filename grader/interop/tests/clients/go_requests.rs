@@ -2,6 +2,7 @@
 //! Rust client and our own never send them. Some tests repeat a request as another client.
 
 mod cluster;
+mod java;
 mod locks;
 mod reads;
 mod status;
@@ -24,8 +25,10 @@ use tonic::transport::Channel;
 const SHARED_LOCK: i32 = 7;
 const SHARED_PESSIMISTIC_LOCK: i32 = 8;
 
-/// The user agent of the official Rust client.
-const RUST: &str = "tonic/0.10.2";
+/// The user agents of the official clients.
+pub(super) const RUST: &str = "tonic/0.10.2";
+pub(super) const GO: &str = "grpc-go/1.63.2";
+pub(super) const JAVA: &str = "grpc-java-netty/1.48.0";
 
 /// A server with one store, and a source of timestamps.
 struct Store {

@@ -1,6 +1,8 @@
 //! A scan or the deletion of a range must start in the region that it was sent to. The other end
-//! may be outside. The store stops at the region's boundary, and the client continues in the next
-//! region.
+//! may be outside: the handlers stop at the region's boundary. [`whole`] has the calls that a server
+//! refuses instead.
+
+mod whole;
 
 use std::sync::Arc;
 

@@ -13,7 +13,7 @@ mod dynamic;
 use std::sync::Arc;
 
 use interop::cluster::Cluster;
-use interop::pd::{Pd, connect};
+use interop::pd::{Pd, connect, endpoint};
 use interop::wait::until;
 use proto::kvrpcpb::{ApiVersion, Context};
 use proto::metapb::Peer;
@@ -28,6 +28,7 @@ use txn::mvcc::{Lock, LockKind};
 use txn::server::{TokioTimer, TxnService};
 use txn::{Concurrency, TxnApi};
 
+use crate::clients::go_requests::{GO, JAVA, RUST};
 use crate::cluster::small_disks::disks::SmallDisks;
 use dynamic::{Place, Request, STORE};
 
@@ -137,6 +138,27 @@ async fn clients_read_the_refusal_of_an_invalid_request() {
         ("is not served", valid.clone(), &["RawCoprocessor"]),
     ];
     assert_read(&store, STORE, &refusals).await;
+}
+
+/// With follower reads, the Java client sets `replica_read` in each call, and then asks the leader.
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_java_client_may_name_another_store_with_replica_read() {
+    let (cluster, pd) = one_store(&[]).await;
+    let (_, valid) = leader(&pd).await;
+    let peer = Some(Peer { store_id: 999, ..Peer::default() });
+    let context = Context { peer, replica_read: true, ..valid.context.clone() };
+    let request = Request { context, ..valid };
+    let lists = TXN_CALLS.iter().chain(&OTHER_CALLS);
+    let calls: Vec<&str> = lists.flat_map(|list| list.split_whitespace()).collect();
+    for agent in [GO, RUST, JAVA] {
+        let store = endpoint(cluster.address(0)).user_agent(agent).unwrap().connect_lazy();
+        for call in &calls {
+            // The Java client uses no streams.
+            let (_, alone) = &dynamic::send(&store, STORE, call, &request).await[0];
+            let is_refused = alone.iter().any(|(_, text)| text.contains("for store 999"));
+            assert_eq!(is_refused, agent != JAVA, "{call} of {agent}: {alone:?}");
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

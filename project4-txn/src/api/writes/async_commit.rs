@@ -17,6 +17,7 @@ use crate::api::{TxnApi, context, is_indefinite};
 use crate::commands::{self, Decided};
 use crate::concurrency::MemoryLocks;
 use crate::mvcc::{Lock, LockKind};
+use crate::workarounds::locks_only_checked_keys;
 use crate::{Result, TimeStamp};
 
 impl<S: Storage> TxnApi<S> {
@@ -38,7 +39,11 @@ impl<S: Storage> TxnApi<S> {
                         return Ok(Decided::only(None));
                     }
                     let attempt = self.read_in_prewrite(request).and_then(|()| {
-                        let chosen = promised.insert(self.promise(request)).min_commit_ts();
+                        let chosen = if locks_only_checked_keys(request) {
+                            floor(request)
+                        } else {
+                            promised.insert(self.promise(request)).min_commit_ts()
+                        };
                         // Above the client's limit, the transaction continues as an ordinary one.
                         let allowed =
                             request.max_commit_ts == 0 || chosen.get() <= request.max_commit_ts;
@@ -62,9 +67,7 @@ impl<S: Storage> TxnApi<S> {
     fn promise(&self, request: &PrewriteRequest) -> MemoryLocks {
         let start_ts = TimeStamp::new(request.start_version);
         let lock = Lock::new(LockKind::Put, &request.primary_lock, start_ts, request.lock_ttl);
-        let last_read = request.start_version.max(request.for_update_ts);
-        let floor = last_read.saturating_add(1).max(request.min_commit_ts);
-        self.concurrency.promise(floor.into(), lock, keys(request))
+        self.concurrency.promise(floor(request), lock, keys(request))
     }
 
     /// Checks whether an async-commit transaction has locked all of these keys: see
@@ -86,6 +89,12 @@ impl<S: Storage> TxnApi<S> {
         })
         .await
     }
+}
+
+/// Returns the lowest commit timestamp that the request itself allows.
+fn floor(request: &PrewriteRequest) -> TimeStamp {
+    let last_read = request.start_version.max(request.for_update_ts);
+    last_read.saturating_add(1).max(request.min_commit_ts).into()
 }
 
 fn keys(request: &PrewriteRequest) -> impl Iterator<Item = &[u8]> {

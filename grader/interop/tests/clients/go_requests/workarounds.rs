@@ -1,16 +1,12 @@
 //! A workaround applies to the client that needs it, and the others get TiKV's answer.
 
-use interop::pd::{Pd, endpoint};
-use proto::kvrpcpb::{
-    CheckTxnStatusRequest, GetRequest, Op, PessimisticRollbackRequest, PrewriteRequest,
-    ResolveLockRequest, ScanRequest,
-};
-use proto::tikvpb::tikv_client::TikvClient;
+use prost::bytes::Bytes;
+use proto::kvrpcpb::{CheckTxnStatusRequest, Op, PrewriteRequest};
 
-use super::{RUST, Store, lock, mutation, prewrite};
+use super::{GO, JAVA, RUST, Store, lock, mutation, prewrite};
 
-const GO: &str = "grpc-go/1.63.2";
-const JAVA: &str = "grpc-java-netty/1.48.0";
+/// The user agents of the Rust client's main branch, and of SurrealDB's fork.
+const NEWER_RUST: [&str; 2] = ["tonic/0.12.3", "tonic/0.14.2"];
 
 /// Creates the prewrite of a key that was inserted and deleted again.
 fn check(key: &str, start: u64) -> PrewriteRequest {
@@ -20,16 +16,50 @@ fn check(key: &str, start: u64) -> PrewriteRequest {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_rust_client_gets_a_lock_on_a_checked_key() {
     let mut store = Store::start().await;
-    for agent in [GO, JAVA, RUST] {
+    for agent in [GO, JAVA, RUST].into_iter().chain(NEWER_RUST) {
         store.calls = store.connect_as(agent).await;
         let start = store.now().await;
         assert_eq!(store.prewrite(&check(agent, start)).await.errors, []);
     }
-    // Our own client sends tonic's own user agent.
-    store.calls = TikvClient::new(endpoint(&store.server.addr).connect().await.unwrap());
-    let start = store.now().await;
-    assert_eq!(store.prewrite(&check("ours", start)).await.errors, []);
-    assert_eq!(store.locked_keys().await, [RUST]);
+    assert_eq!(store.locked_keys().await, [RUST, NEWER_RUST[0], NEWER_RUST[1]]);
+}
+
+/// The program names the key neither as its primary nor as a secondary, and never commits it.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_lock_on_a_checked_key_does_not_harm_a_correct_program() {
+    let mut store = Store::start().await;
+    store.calls = store.connect_as(NEWER_RUST[1]).await;
+    // An async commit is acknowledged after its prewrites, so its program may end there.
+    let modes = [("two phases", false, true), ("async", true, true), ("async, gone", true, false)];
+    for (mode, use_async_commit, commits) in modes {
+        let primary_lock = Bytes::from(format!("{mode}: primary"));
+        let (checked, start) = (format!("{mode}: checked"), store.now().await);
+        let put = prewrite(mutation(Op::Put, &primary_lock), start);
+        let mut promised = 0;
+        for part in [put, check(&checked, start)] {
+            let primary_lock = primary_lock.clone();
+            let request = PrewriteRequest { primary_lock, use_async_commit, lock_ttl: 1, ..part };
+            let answer = store.prewrite(&request).await;
+            assert_eq!(answer.errors, [], "{mode}");
+            promised = promised.max(answer.min_commit_ts);
+            // A read raises the timestamp that the store promises next.
+            store.get(&"another key".into()).await;
+        }
+        if commits {
+            let commit_ts = if use_async_commit { promised } else { store.now().await };
+            store.commit(&primary_lock, start, commit_ts).await;
+        }
+
+        assert_eq!(store.get(&checked.clone().into()).await, "", "{mode}");
+        let mut writer = store.oracle.begin_optimistic().await.unwrap();
+        writer.put(checked.clone(), "later").await.unwrap();
+        writer.commit().await.unwrap_or_else(|error| panic!("{mode}: the writer gets {error}"));
+        assert_eq!(store.get(&checked.into()).await, "later", "{mode}");
+        let mut reader = store.oracle.begin_optimistic().await.unwrap();
+        assert_eq!(reader.get(primary_lock.to_vec()).await.unwrap().unwrap(), b"new", "{mode}");
+        reader.rollback().await.unwrap();
+        assert!(store.locked_keys().await.is_empty(), "{mode}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -88,36 +118,5 @@ async fn the_gc_of_the_rust_client_never_hears_that_an_async_commit_is_alive() {
         assert_eq!((status.commit_version > 0, must_retry), (can_be_finished, !can_be_finished));
         let status = go.kv_check_txn_status(ask).await.unwrap().into_inner();
         assert_eq!((status.region_error, status.lock_info.is_none()), (None, can_be_finished));
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn only_three_calls_of_the_java_client_may_name_another_store() {
-    let store = Store::start().await;
-    let (_, mut context) = Pd::connect(&store.server.pd_addr).await.leader(b"").await.unwrap();
-    context.peer.as_mut().unwrap().store_id += 1;
-    let (context, version) = (Some(context), store.now().await);
-    let scan = ScanRequest { context: context.clone(), version, limit: 1, ..Default::default() };
-    let start_version = version;
-    let resolve =
-        ResolveLockRequest { context: context.clone(), start_version, ..Default::default() };
-    let release = PessimisticRollbackRequest {
-        context: context.clone(),
-        start_version,
-        keys: vec!["key".into()],
-        ..Default::default()
-    };
-    let get = GetRequest { context, key: "key".into(), version, ..Default::default() };
-    for agent in [GO, JAVA, RUST] {
-        let mut calls = store.connect_as(agent).await;
-        let errors = [
-            calls.kv_scan(scan.clone()).await.unwrap().into_inner().region_error,
-            calls.kv_resolve_lock(resolve.clone()).await.unwrap().into_inner().region_error,
-            calls.kv_pessimistic_rollback(release.clone()).await.unwrap().into_inner().region_error,
-            calls.kv_get(get.clone()).await.unwrap().into_inner().region_error,
-        ];
-        let mismatches = errors.map(|error| error.map(|error| error.store_not_match.is_some()));
-        let of_three = (agent != JAVA).then_some(true);
-        assert_eq!(mismatches, [of_three, of_three, of_three, Some(true)], "{agent}");
     }
 }
