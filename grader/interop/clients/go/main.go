@@ -1,14 +1,14 @@
 // Command clients works on a cluster with the official Go client and checks every value that the
 // cluster acknowledged.
 //
-// Usage: clients [-faults | -full-disk | -refused-reads | -calls] [-seconds N] PD_ADDRESS[,...]
+// Usage: clients [-faults | -full-disk | -refused-reads] [-seconds N] PD_ADDRESS[,...]
 //
 // It has two writers, one for raw keys and one for transactions. Each writer is the only one for
 // its keys, so it always knows what a read must return. A third task moves the GC safe point.
 //
 // With -faults, it runs the scenes of package faults instead. There the cluster stays healthy, and
 // the clients lose answers and are killed. With -full-disk or -refused-reads, it runs one scene in
-// which a store refuses calls. With -calls, it makes the calls that its input names.
+// which a store refuses calls.
 package main
 
 import (
@@ -41,11 +41,10 @@ func main() {
 	withFaults := flag.Bool("faults", false, "lose answers and kill clients; GC must be off")
 	fullDisk := flag.Bool("full-disk", false, "commit while the caller fills the store's disk")
 	refusedReads := flag.Bool("refused-reads", false, "send invalid raw reads")
-	calls := flag.Bool("calls", false, "make one call for each line of the input")
 	seconds := flag.Int("seconds", 0, "how long to write (default 110, or 20 with -faults)")
 	flag.Parse()
 	if flag.NArg() != 1 {
-		fmt.Fprintln(os.Stderr, "Usage: clients [-faults | -full-disk | -refused-reads | -calls] [-seconds N] PD_ADDRESS[,...]")
+		fmt.Fprintln(os.Stderr, "Usage: clients [-faults | -full-disk | -refused-reads] [-seconds N] PD_ADDRESS[,...]")
 		os.Exit(2)
 	}
 	// The client's own timers need more than 100 seconds.
@@ -58,8 +57,6 @@ func main() {
 		mode, level = faults.FullDisk, "fatal"
 	case *refusedReads:
 		mode, level = faults.RefusedReads, "fatal"
-	case *calls:
-		mode = answerCalls
 	}
 	// The client logs to standard output, which is for the result.
 	logger, properties, err := log.InitLoggerWithWriteSyncer(

@@ -3,6 +3,7 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -18,6 +19,9 @@ import org.tikv.common.ByteWrapper;
 import org.tikv.common.PDClient;
 import org.tikv.common.TiConfiguration;
 import org.tikv.common.TiSession;
+import org.tikv.common.replica.Region;
+import org.tikv.common.replica.ReplicaSelector;
+import org.tikv.common.replica.Store;
 import org.tikv.common.util.BackOffer;
 import org.tikv.common.util.ConcreteBackOffer;
 import org.tikv.kvproto.Kvrpcpb.KvPair;
@@ -30,11 +34,11 @@ import org.tikv.txn.TwoPhaseCommitter;
  * Works on a cluster with the official Java client, and checks every value that the cluster
  * acknowledged.
  *
- * <p>Usage: Clients [--seconds N | --calls] PD_ADDRESS
+ * <p>Usage: Clients [--seconds N | --calls | --follower-calls] PD_ADDRESS
  *
  * <p>One thread writes raw keys and one writes transactions. Each thread is the only writer of its
  * keys, so it always knows what a read must return. With --calls, the program makes the calls that
- * its input names instead.
+ * its input names instead. With --follower-calls, the client sends them to a follower first.
  */
 public final class Clients {
   /** The time between two rounds of a thread, in milliseconds. */
@@ -49,15 +53,19 @@ public final class Clients {
    */
   private static final long SAFE_POINT_AGE = 10_000;
 
+  /** The copies that the client asks first. */
+  private static ReplicaSelector replicas = ReplicaSelector.LEADER;
+
   public static void main(String[] args) throws IOException {
     int seconds = 110;
     if (args.length == 3 && args[0].equals("--seconds")) {
       seconds = Integer.parseInt(args[1]);
-    } else if (args.length == 2 && args[0].equals("--calls")) {
+    } else if (args.length == 2 && List.of("--calls", "--follower-calls").contains(args[0])) {
+      replicas = args[0].equals("--calls") ? ReplicaSelector.LEADER : Clients::followers;
       new Calls(args[1]).answer();
       System.exit(0);
     } else if (args.length != 1) {
-      System.err.println("Usage: Clients [--seconds N | --calls] PD_ADDRESS");
+      System.err.println("Usage: Clients [--seconds N | --calls | --follower-calls] PD_ADDRESS");
       System.exit(2);
     }
     String pd = args[args.length - 1];
@@ -86,7 +94,13 @@ public final class Clients {
     // By default, the client repeats a call after 0.2 s. The first attempt may then be applied after
     // a later write, and this program could not know what a read must return.
     conf.setTimeout(PATIENCE);
+    conf.setReplicaSelector(replicas);
     return TiSession.create(conf);
+  }
+
+  /** Works like ReplicaSelector.FOLLOWER, but without its shuffle, so a test knows the store. */
+  private static List<Store> followers(Region region) {
+    return Arrays.stream(region.getStores()).filter(Store::isFollower).collect(Collectors.toList());
   }
 
   private static double since(long began) {
@@ -322,7 +336,11 @@ public final class Clients {
           System.out.println("ok " + call(line.split(" ")));
         } catch (Exception error) {
           error.printStackTrace();
-          System.out.println("error " + error.toString().replace('\n', ' '));
+          Throwable cause = error;
+          while (cause.getCause() != null) {
+            cause = cause.getCause();
+          }
+          System.out.println(("error " + error + ", because of " + cause).replace('\n', ' '));
         }
       }
     }
@@ -344,8 +362,22 @@ public final class Clients {
         case "raw-put":
           raw.batchPut(Map.of(first, bytes(words[3]), bytes(words[2]), bytes(words[3])));
           return "";
+        case "raw-delete":
+          raw.deleteRange(first, bound(words[2]));
+          return "";
         default:
           throw new IllegalArgumentException("unknown call " + words[0]);
+      }
+    }
+
+    private static ByteString bound(String word) {
+      switch (word) {
+        case "NONE":
+          return ByteString.EMPTY;
+        case "TAIL":
+          return ByteString.copyFrom("\u00ff".repeat(10), StandardCharsets.ISO_8859_1);
+        default:
+          return bytes(word);
       }
     }
 

@@ -225,6 +225,9 @@ async def official_call(raw, transactions, name, first, second=None, value=None)
     if name == b"raw-put":
         await raw.batch_put({first: value, second: value})
         return []
+    if name == b"raw-delete":
+        await raw.delete_range(first, second)
+        return []
     if name == b"put":
         txn = await transactions.begin(False)
         await txn.put(first, value)
@@ -243,15 +246,19 @@ async def pure_call(client, name, first, second=None, value=None):
         return [await client.get(first)]
     if name == b"raw-scan":
         return [found async for _, found in client.scan(first, second)]
+    if name == b"raw-delete":
+        await client.delete_range(first, second)
+        return []
     await client.put_many({first: value, second: value})
     return []
 
 
 async def answer(call):
     """Makes one call for each line of the input. The test's `changes/caller.rs` has the format."""
+    bounds = {b"NONE": None, b"TAIL": b"\xff" * 10}
     while line := await asyncio.to_thread(sys.stdin.buffer.readline):
         try:
-            values = await call(*line.split())
+            values = await call(*(bounds.get(word, word) for word in line.split()))
             print("ok", *(value.decode() for value in values if value), flush=True)
         except Exception as error:  # The official client has no classes for its errors.
             print("error", repr(error), flush=True)

@@ -42,11 +42,11 @@ pub fn end(said: &[u8]) -> String {
     lines[lines.len().saturating_sub(40)..].join("\n")
 }
 
-/// Returns a call of Go's tool in the program's module, with its downloads in this folder.
-fn go_tool(folder: &Path, args: &[&str]) -> Command {
+/// Returns a call of Go's tool in a program's module, with its downloads in this folder.
+fn go_tool(folder: &Path, module: &str, args: &[&str]) -> Command {
     let mut go = Command::new("go");
     go.args(args)
-        .current_dir(source("go"))
+        .current_dir(source(module))
         .env("GOPATH", folder.join("path"))
         .env("GOMODCACHE", folder.join("modules"))
         .env("GOCACHE", folder.join("cache"))
@@ -63,12 +63,40 @@ fn go_tool(folder: &Path, args: &[&str]) -> Command {
 /// information.
 const QUICK_GO: &str = "-gcflags=all=-N -l -dwarf=false";
 
-fn go(folder: &Path) -> Result<Command, String> {
-    let program = folder.join("clients").with_extension(std::env::consts::EXE_EXTENSION);
-    finish(&mut go_tool(folder, &["mod", "download"]))?;
-    finish(go_tool(folder, &["build", QUICK_GO, "-o"]).arg(&program).arg("."))
-        .unwrap_or_else(|error| panic!("the Go program does not build: {error}"));
+/// A version of the Go client.
+#[derive(Clone, Copy)]
+pub enum GoClient {
+    /// The newest tagged release, which `clients/go-calls/go.mod` names.
+    Tagged,
+    /// The later commit in `clients/go/go.mod`.
+    Later,
+}
+
+/// The flags that build `clients/go-calls` with [`GoClient::Later`].
+pub const LATER_GO: [&str; 2] = ["-modfile=../go/go.mod", "-tags=later"];
+
+/// Builds a module with these flags, as the program `name`.
+fn build_go(folder: &Path, module: &str, flags: &[&str], name: &str) -> Result<Command, String> {
+    let program = folder.join(name).with_extension(std::env::consts::EXE_EXTENSION);
+    finish(&mut go_tool(folder, module, &["mod", "download"]))?;
+    finish(go_tool(folder, module, &["build", QUICK_GO]).args(flags).arg("-o").arg(&program))
+        .unwrap_or_else(|error| panic!("the Go program {name} does not build: {error}"));
     Ok(Command::new(program))
+}
+
+fn go(folder: &Path) -> Result<Command, String> {
+    build_go(folder, "go", &[], "clients")
+}
+
+/// Returns the command of the Go program that makes single calls, or `None` if the language is
+/// skipped.
+pub fn go_calls(client: GoClient) -> Option<Command> {
+    prepare_one("Go", |folder| match client {
+        GoClient::Tagged => build_go(folder, "go-calls", &[], "tagged-calls"),
+        GoClient::Later => {
+            go(folder).and_then(|_| build_go(folder, "go-calls", &LATER_GO, "calls"))
+        }
+    })
 }
 
 /// Returns the command of the Go program, or `None` if the language is skipped.
@@ -86,11 +114,11 @@ pub fn python_program() -> Option<Command> {
     prepare_one("Python", python)
 }
 
-/// Runs Go's tool on the built program, and returns its output. Returns `None` if the language is
-/// skipped.
-pub fn go_says(args: &[&str]) -> Option<String> {
+/// Builds the Go program, runs Go's tool in a module, and returns its output. Returns `None` if the
+/// language is skipped.
+pub fn go_says(module: &str, args: &[&str]) -> Option<String> {
     let folder = prepare_one("Go", |folder| go(folder).map(|_| folder.to_owned()))?;
-    let output = go_tool(&folder, &[&args[..1], &[QUICK_GO], &args[1..]].concat()).output();
+    let output = go_tool(&folder, module, &[&args[..1], &[QUICK_GO], &args[1..]].concat()).output();
     let output = output.expect("it has just built the program");
     assert!(output.status.success(), "go {args:?} failed: {}", end(&output.stderr));
     Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
@@ -149,7 +177,7 @@ fn java(folder: &Path) -> Result<Command, String> {
 }
 
 /// Prepares a language in its folder. Returns `None` if it is skipped.
-fn prepare_one<T>(name: &str, prepare: fn(&Path) -> Result<T, String>) -> Option<T> {
+fn prepare_one<T>(name: &str, prepare: impl FnOnce(&Path) -> Result<T, String>) -> Option<T> {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("official-clients").join(name);
     fs::create_dir_all(&folder).expect("the target folder can be written");
     // Several tests use one language.

@@ -9,8 +9,8 @@
 //! Further tests here need the Go client: its program injects faults of clients and meets
 //! refusals, and its kvproto is newer than the Rust client's.
 //!
-//! `changes` lets each client follow a split or a new leader, and `programs` compares the short
-//! programs of the Rust client with a map.
+//! `changes` lets each client follow a split, a new leader or a moved copy, and `programs` compares
+//! the short programs of the Rust client with a map.
 //!
 //! `.ci/run clients` runs the tests. `OFFICIAL_CLIENTS_SECONDS=20` makes them shorter:
 //!
@@ -32,7 +32,7 @@ use prost_reflect::DescriptorPool;
 use tempfile::NamedTempFile;
 use tokio::time::{sleep, timeout};
 
-use crate::clients::languages::{end, go_program, go_says, prepare};
+use crate::clients::languages::{LATER_GO, end, go_program, go_says, prepare};
 use crate::cluster::txn_cluster::cluster::{Cluster, STORES};
 
 /// The key prefixes of the programs. Python has two clients.
@@ -175,8 +175,10 @@ async fn the_go_client_keeps_its_promises_through_faults_of_clients() {
 
 #[test]
 #[ignore = "downloads the client; see .ci/run clients"]
-fn the_go_program_passes_go_vet() {
-    go_says(&["vet", "./..."]);
+fn the_go_programs_pass_go_vet() {
+    go_says("go", &["vet", "./..."]);
+    go_says("go-calls", &["vet"]);
+    go_says("go-calls", &[&["vet"][..], &LATER_GO].concat());
 }
 
 /// This covers the fields, messages and calls that the Rust client does not know yet.
@@ -184,7 +186,7 @@ fn the_go_program_passes_go_vet() {
 #[ignore = "downloads the client; see .ci/run clients"]
 fn our_proto_files_agree_with_those_of_the_go_client() {
     let module = ["list", "-m", "-f", "{{.Dir}}", "github.com/pingcap/kvproto"];
-    let Some(kvproto) = go_says(&module) else { return };
+    let Some(kvproto) = go_says("go", &module) else { return };
     let folders = ["proto", "include"].map(|folder| Path::new(&kvproto).join(folder));
     let files = [
         "tikvpb.proto",

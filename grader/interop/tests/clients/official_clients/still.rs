@@ -1,6 +1,7 @@
-//! A cluster of three stores whose leaders move only when the test says so.
+//! A cluster of three stores whose leaders and copies move only when the test says so.
 
 use std::io::Write as _;
+use std::process::Output;
 use std::time::{Duration, Instant};
 
 use interop::binary;
@@ -8,7 +9,7 @@ use interop::cluster::Cluster;
 use interop::pd::{self, Leader, Pd};
 use interop::wait::until;
 use multiraft::raftstore::keys::encode;
-use proto::kvrpcpb::GetRequest;
+use proto::kvrpcpb::{Context, GetRequest};
 use proto::tikvpb::tikv_client::TikvClient;
 use tempfile::NamedTempFile;
 use tikv_client::{Config, RawClient, TransactionClient};
@@ -18,20 +19,27 @@ use super::TIMEOUT;
 
 const STORES: usize = 3;
 
-/// The time after which a transfer is requested again. It waits for the region's next heartbeat.
+/// Turns balancing off, and lets copies move without a pause.
+const SCHEDULE: &str = "[schedule]
+leader-schedule-limit = 0
+region-schedule-limit = 0
+store-limit = 6000
+";
+
+/// The time after which a change is requested again. It waits for the region's next heartbeat.
 const ASK_AGAIN: Duration = Duration::from_secs(3);
 
 pub(super) struct StillCluster {
     processes: Cluster,
     pd: Pd,
-    /// The ids of the stores.
+    /// The ids of the stores. Tests name a store by its index in this list.
     stores: Vec<u64>,
 }
 
 impl StillCluster {
     pub(super) async fn start() -> StillCluster {
         let mut config = NamedTempFile::new().unwrap();
-        config.write_all(b"[schedule]\nleader-schedule-limit = 0\n").unwrap();
+        config.write_all(SCHEDULE.as_bytes()).unwrap();
         let processes =
             Cluster::tinykv(STORES, &["--config", config.path().to_str().unwrap()], &[]);
         let status = until("three copies", async || {
@@ -73,35 +81,106 @@ impl StillCluster {
 
     /// Splits a region at this key, and waits until PD knows it.
     pub(super) async fn split(&self, key: &str) {
-        let position = encode(key.as_bytes());
-        until("a split", async || {
-            if self.pd.region(&position).await?.region?.start_key == position {
+        self.split_at_each(&[key]).await;
+    }
+
+    /// Works like [`StillCluster::split`], for several keys of one region.
+    pub(super) async fn split_at_each(&self, keys: &[&str]) {
+        let all: Vec<Vec<u8>> = keys.iter().map(|&key| key.into()).collect();
+        for key in keys {
+            let position = encode(key.as_bytes());
+            until("a split", async || {
+                if self.pd.region(&position).await?.region?.start_key == position {
+                    return Some(());
+                }
+                pd::split(self.leader(key).await, &all).await;
+                None
+            })
+            .await;
+        }
+    }
+
+    /// Returns the stores with a copy of a key's region: the leader, and then the followers in the
+    /// order of the region's peers.
+    pub(super) async fn copies(&self, key: &str) -> Vec<usize> {
+        until("a region with a leader", async || {
+            let found = self.pd.region(&encode(key.as_bytes())).await?;
+            let (mut peers, leader) = (found.region?.peers, found.leader?);
+            peers.sort_by_key(|peer| peer.id != leader.id);
+            let index = |id| self.stores.iter().position(|&store| store == id);
+            peers.iter().map(|peer| index(peer.store_id)).collect()
+        })
+        .await
+    }
+
+    /// Lets a store lead the region of a key, and waits until it serves reads.
+    pub(super) async fn lead(&self, key: &str, store: usize) {
+        let leads = async || {
+            let (_, context) = self.leader(key).await;
+            context.peer.is_some_and(|peer| peer.store_id == self.stores[store])
+        };
+        self.order("transfer-leader", key, store, leads).await;
+    }
+
+    /// Starts an empty store. It gets the copies that other stores lose.
+    pub(super) async fn add_store(&mut self) {
+        self.processes.add();
+        let address = self.processes.address(self.stores.len());
+        let added = until("the new store", async || {
+            self.pd.stores().await?.into_iter().find(|store| store.address == address)
+        });
+        self.stores.push(added.await.id);
+    }
+
+    /// Starts the removal of a store. Its process keeps running.
+    pub(super) fn remove_store(&self, store: usize) {
+        let output = self.ctl(&["remove-store", &self.stores[store].to_string()]);
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    }
+
+    /// Moves a store's copy of a key's region to the newest store, and lets that one lead. The
+    /// scheduler replaces the copy on the emptier of the two, so `from` must have more data.
+    pub(super) async fn move_copy(&self, key: &str, from: usize) {
+        let is_removed = async || !self.copies(key).await.contains(&from);
+        self.order("remove-peer", key, from, is_removed).await;
+        self.wait_until_moved(key, from).await;
+        self.lead(key, self.stores.len() - 1).await;
+    }
+
+    /// Waits until a key's region has all its copies on other stores, and this one knows that.
+    pub(super) async fn wait_until_moved(&self, key: &str, from: usize) {
+        let mut old_store = TikvClient::new(pd::connect(self.processes.address(from)).await);
+        until("the move of a copy", async || {
+            let copies = self.copies(key).await;
+            if copies.len() != STORES || copies.contains(&from) {
+                return None;
+            }
+            let context = Some(Context { peer: None, ..self.leader(key).await.1 });
+            let get = GetRequest { context, key: key.to_owned().into(), ..Default::default() };
+            old_store.kv_get(get).await.ok()?.into_inner().region_error?.region_not_found
+        })
+        .await;
+    }
+
+    /// Repeats a command of `tinykv ctl` for a key's region and a store, until it is done.
+    async fn order(&self, name: &str, key: &str, store: usize, is_done: impl AsyncFn() -> bool) {
+        let mut accepted = None::<Instant>;
+        until(name, async || {
+            if is_done().await {
                 return Some(());
             }
-            pd::split(self.leader(key).await, &[key.into()]).await;
+            if accepted.is_none_or(|accepted| accepted.elapsed() >= ASK_AGAIN) {
+                let region = self.leader(key).await.1.region_id;
+                let output =
+                    self.ctl(&[name, &region.to_string(), &self.stores[store].to_string()]);
+                accepted = output.status.success().then(Instant::now);
+            }
             None
         })
         .await;
     }
 
-    /// Lets a store (0 to 2) lead the region of a key, and waits until it serves reads.
-    pub(super) async fn lead(&self, key: &str, store: usize) {
-        let (store, mut asked) = (self.stores[store], None::<Instant>);
-        until("a transfer of the leadership", async || {
-            let (_, context) = self.leader(key).await;
-            if context.peer?.store_id == store {
-                return Some(());
-            }
-            if asked.is_some_and(|asked| asked.elapsed() < ASK_AGAIN) {
-                return None;
-            }
-            asked = Some(Instant::now());
-            let words = ["transfer-leader", &context.region_id.to_string(), &store.to_string()];
-            block_in_place(|| {
-                binary::ctl(self.pd_addr(), self.processes.scheduler_pages(), &words)
-            });
-            None
-        })
-        .await;
+    fn ctl(&self, words: &[&str]) -> Output {
+        block_in_place(|| binary::ctl(self.pd_addr(), self.processes.scheduler_pages(), words))
     }
 }

@@ -6,7 +6,13 @@
 //! |---|---|
 //! | `get KEY` | reads a key |
 //! | `scan FROM TO` | reads a range |
+//! | `reverse FROM TO` | reads it backwards |
+//! | `count FROM TO` | returns the number of pairs in its checksum |
+//! | `delete FROM TO` | deletes it |
 //! | `put KEY KEY VALUE` | writes two keys |
+//!
+//! For `TO`, `NONE` means no bound, and `TAIL` is ten `ff` bytes. A program has only the calls that
+//! its test makes.
 //!
 //! Each call is a transaction, or a raw call if its name begins with `raw-`. The answer is one line:
 //! `ok` and the values that were read, or `error` and the reason.
@@ -16,7 +22,9 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 
 use tempfile::NamedTempFile;
-use tikv_client::{CheckLevel, KvPair, RawClient, TransactionClient, TransactionOptions, Value};
+use tikv_client::{
+    BoundRange, CheckLevel, KvPair, RawClient, TransactionClient, TransactionOptions, Value,
+};
 use tokio::sync::mpsc::{self, Receiver};
 use tokio::time::timeout;
 
@@ -48,12 +56,25 @@ impl Caller {
 
 type Values = Result<Vec<Value>, Box<tikv_client::Error>>;
 
+fn range(args: &[String]) -> BoundRange {
+    let from = args[0].clone().into_bytes();
+    match &args[1][..] {
+        "NONE" => (from..).into(),
+        "TAIL" => (from..vec![0xff; 10]).into(),
+        to => (from..to.into()).into(),
+    }
+}
+
 async fn raw_call(client: &RawClient, name: &str, args: &[String]) -> Values {
     match name {
         "get" => Ok(Vec::from_iter(client.get(args[0].clone()).await?)),
         "scan" => {
-            let pairs = client.scan(args[0].clone()..args[1].clone(), 10).await?;
+            let pairs = client.scan(range(args), 10).await?;
             Ok(pairs.into_iter().map(KvPair::into_value).collect())
+        }
+        "delete" => {
+            client.delete_range(range(args)).await?;
+            Ok(Vec::new())
         }
         _ => {
             let pairs = args[..2].iter().map(|key| (key.clone(), args[2].clone()));
@@ -69,7 +90,11 @@ async fn txn_call(client: &TransactionClient, name: &str, args: &[String]) -> Va
     match name {
         "get" => Ok(Vec::from_iter(txn.get(args[0].clone()).await?)),
         "scan" => {
-            let pairs = txn.scan(args[0].clone()..args[1].clone(), 10).await?;
+            let pairs = txn.scan(range(args), 10).await?;
+            Ok(pairs.map(KvPair::into_value).collect())
+        }
+        "reverse" => {
+            let pairs = txn.scan_reverse(range(args), 10).await?;
             Ok(pairs.map(KvPair::into_value).collect())
         }
         _ => {
