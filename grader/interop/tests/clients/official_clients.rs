@@ -177,8 +177,9 @@ async fn the_go_client_keeps_its_promises_through_faults_of_clients() {
 #[ignore = "downloads the client; see .ci/run clients"]
 fn the_go_programs_pass_go_vet() {
     go_says("go", &["vet", "./..."]);
-    go_says("go-calls", &["vet"]);
     go_says("go-calls", &[&["vet"][..], &LATER_GO].concat());
+    // The only other file. The whole module would make Go analyse a second client's dependencies.
+    go_says("go-calls", &["vet", "tagged.go"]);
 }
 
 /// This covers the fields, messages and calls that the Rust client does not know yet.

@@ -145,7 +145,7 @@ impl Scene {
                 match (self.follow(case).await, faults.contains(&combination)) {
                     (Err(why), false) => failures.push(format!("{combination:?}: {why}")),
                     (Ok(()), true) => {
-                        failures.push(format!("{combination:?} is no longer a fault"))
+                        failures.push(format!("{combination:?} is no longer a fault"));
                     }
                     _ => {}
                 }
