@@ -35,6 +35,10 @@ impl<'a> Plan<'a> {
             let Some(now) = self.rows.get(id).or_else(|| self.rows.get(namesakes()?)) else {
                 continue;
             };
+            // A student who has left the roster gets no number, even if the file has stayed.
+            if before.entry.row.is_some() && now.entry.row.is_none() {
+                continue;
+            }
             for (place, what) in self.vanished(earlier, before, now) {
                 lost.entry(place).or_default().push(format!("{what} for {}", now.entry.id));
             }

@@ -4,6 +4,7 @@ use grader::model::tree::{self, Files};
 
 use super::facts::inside;
 use super::folder::Folder;
+use super::instructor::class;
 use super::program::Program;
 
 #[test]
@@ -20,6 +21,23 @@ fn typed_days_must_be_copied_or_dropped_on_purpose() {
     let dropped = graded.with_canvas(",late days,extension", "").gives("", ["80.00"; 2]);
     dropped.with_canvas("", "").gives("", ["80.00"; 2]);
     graded.with_canvas("", "").gives("--late-penalty 0", ["80.00"; 2]);
+}
+
+#[test]
+fn the_decisions_about_a_student_who_has_left_do_not_stop_the_upload() {
+    const ADA: &str = "Student,ID,SIS Login ID,P (7),late days\nPoints Possible,,,100\n\
+        Ada Byron,11,ada,,0\n";
+    let program = Program::new();
+    let late = Folder::new(&program).with_late_file();
+    let late = late.with("export.csv", format!("{ADA}Bo Li,12,bo,,3\n"));
+    let late = late.with_table("override.csv", "bo,60 of 80,Why\n");
+    let graded = late.gives("--override ./override.csv", ["80.00", "60.00"]);
+
+    // Bo's file stays in the download.
+    let ran = program.run(class(""), graded.with("export.csv", ADA).files);
+    assert!(ran.end.is_ok(), "{:?}", ran.end);
+    assert!(ran.said.contains("review:"), "{}", ran.said);
+    assert!(tree::text(&ran.out, "roster.csv").unwrap().contains("80.00"));
 }
 
 #[test]
