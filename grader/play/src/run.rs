@@ -7,7 +7,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use grader::grading::limits::{self, Limits};
@@ -75,17 +75,17 @@ pub fn start(program: &Path, request: &Request, course: &Course) -> Result<Run> 
 /// Runs a command until it ends, or until the file of its moves stops changing.
 fn run_while_moving(command: Command, moves_file: &Path) -> Result<Finished> {
     let mut last_moves = None;
-    let mut last_change = Instant::now();
-    let mut is_stuck = || {
+    let mut last_change = Duration::ZERO;
+    let mut is_stuck = |now| {
         let moves = fs::read(moves_file).ok();
         if moves != last_moves {
             last_moves = moves;
-            last_change = Instant::now();
+            last_change = now;
         }
         let limit = if last_moves.is_some() { ENDLESS } else { SLOW_START };
-        last_change.elapsed() > limit
+        now > last_change + limit
     };
-    Ok(process::run_until(command, DAY, &mut is_stuck)?)
+    Ok(process::run_timed(command, DAY, &mut is_stuck)?)
 }
 
 fn read_end(folder: &Path, finished: &Finished) -> Result<End> {

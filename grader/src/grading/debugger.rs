@@ -55,7 +55,7 @@ pub fn commands(
     if tries_every_case(&test.name) {
         progress.phase("looking for the failing case", 0);
         let runner = runner(course, &Options::default())?;
-        let (outcome, count) = runner.counting_cases(&job, &mut || false);
+        let (outcome, count) = runner.counting_cases(&job, &mut |_| false);
         earlier_cases = count.filter(|_| outcome.is_about_the_last_case());
         suspects = holes.suspects(course, test, outcome.broken_contract());
     }

@@ -5,7 +5,7 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use sim_base::harness::OPEN_CALL;
 
@@ -43,17 +43,19 @@ pub(crate) fn add(outcome: &mut Outcome, mut job: Job, runner: &Runner, scratch:
     };
     job.env.push((OPEN_CALL.into(), file.display().to_string()));
     let endless = ENDLESS.min(Duration::from_secs(runner.limits().cpu_seconds) / 2);
-    let (mut call, mut since) = (String::new(), Instant::now());
-    let again = runner.until(&job, &mut || {
+    let (mut call, mut since) = (String::new(), Duration::ZERO);
+    let mut is_stopped = false;
+    let again = runner.until(&job, &mut |now| {
         if std::mem::replace(&mut call, read()) != call {
-            since = Instant::now();
+            since = now;
         }
-        since.elapsed() > endless
+        is_stopped = now > since + endless;
+        is_stopped
     });
     // A test that is only slow is stopped in the middle of an innocent call.
     let has_died = again.status == Status::Fail && again.seed.is_none();
     if let [seed, _, call] = read().splitn(3, ' ').collect::<Vec<_>>()[..]
-        && (has_died || since.elapsed() > endless)
+        && (has_died || is_stopped)
     {
         outcome.seed = seed.parse().ok();
         outcome.facts.push(format!("{FACT}{call}"));

@@ -1,5 +1,5 @@
 //! Runs one process until it ends or reaches its time limit, and keeps the beginning and the end of
-//! its output.
+//! its output. A [`Stopwatch`] measures the time, so waiting for a core does not count.
 //!
 //! At the end, the process is killed with all its descendants (see [`ProcessTree`]). Otherwise a
 //! child of the test could keep the pipes open, and the grader would wait for it. The output is
@@ -11,6 +11,8 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 use std::time::{Duration, Instant};
+
+use sim_base::stopwatch::Stopwatch;
 
 /// The number of bytes that are kept from the beginning of a stream, and again from its end.
 const KEPT: usize = 128 << 10;
@@ -26,7 +28,7 @@ pub struct Finished {
     pub stdout: String,
     /// The text that it wrote to standard error.
     pub stderr: String,
-    /// The running time.
+    /// The running time, by the wall clock.
     pub took: Duration,
 }
 
@@ -40,17 +42,30 @@ pub fn run(command: Command, backstop: Duration) -> io::Result<Finished> {
 
 /// Works like [`run`], but the time is also up when `stop` returns true. It is asked often.
 pub fn run_until(
-    mut command: Command,
+    command: Command,
     backstop: Duration,
     stop: &mut dyn FnMut() -> bool,
+) -> io::Result<Finished> {
+    run_timed(command, backstop, &mut |_| stop())
+}
+
+/// Works like [`run_until`], and passes the process's time so far to `stop`.
+pub fn run_timed(
+    mut command: Command,
+    backstop: Duration,
+    stop: &mut dyn FnMut(Duration) -> bool,
 ) -> io::Result<Finished> {
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let started = Instant::now();
     let mut tree = ProcessTree::spawn(&mut command)?;
     let stdout = collect(tree.child.stdout.take());
     let stderr = collect(tree.child.stderr.take());
-    let timed_out =
-        wait_until(&mut tree.child, || started.elapsed() >= backstop || stop())?.is_none();
+    let mut stopwatch = Stopwatch::start(tree.child.id());
+    let is_over = || {
+        let elapsed = stopwatch.elapsed();
+        elapsed >= backstop || stop(elapsed)
+    };
+    let timed_out = wait_until(&mut tree.child, is_over)?.is_none();
     let status = tree.kill()?;
     let took = started.elapsed();
     Ok(Finished { status, timed_out, stdout: receive(&stdout), stderr: receive(&stderr), took })

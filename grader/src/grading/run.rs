@@ -169,18 +169,18 @@ impl Runner {
 
     /// Runs one test.
     pub fn one(&self, job: &Job) -> Outcome {
-        self.until(job, &mut || false)
+        self.until(job, &mut |_| false)
     }
 
     /// Runs one test, which counts as not run if `progress` is cancelled.
     pub(crate) fn unless_cancelled(&self, job: &Job, progress: &Progress) -> Outcome {
-        let mut stop = || progress.is_cancelled();
-        let outcome = (!stop()).then(|| self.until(job, &mut stop));
+        let stop = || progress.is_cancelled();
+        let outcome = (!stop()).then(|| self.until(job, &mut |_| stop()));
         outcome.filter(|_| !stop()).unwrap_or_else(Outcome::not_run)
     }
 
-    /// Runs one test, at most until `stop` returns true.
-    pub(crate) fn until(&self, job: &Job, stop: &mut dyn FnMut() -> bool) -> Outcome {
+    /// Runs one test, at most until `stop` returns true for its time so far.
+    pub(crate) fn until(&self, job: &Job, stop: &mut dyn FnMut(Duration) -> bool) -> Outcome {
         self.counting_cases(job, stop).0
     }
 
@@ -188,7 +188,7 @@ impl Runner {
     pub(crate) fn counting_cases(
         &self,
         job: &Job,
-        stop: &mut dyn FnMut() -> bool,
+        stop: &mut dyn FnMut(Duration) -> bool,
     ) -> (Outcome, Option<u64>) {
         let backstop = Duration::from_secs(self.limits.backstop_seconds.max(1));
         let mut command = self.limits().command(&self.helper, &job.program);
@@ -209,7 +209,7 @@ impl Runner {
             memory_mib: self.limits.memory_mib,
             backstop,
         };
-        match process::run_until(command, backstop, stop) {
+        match process::run_timed(command, backstop, stop) {
             Ok(finished) => {
                 let earlier_cases = one_run::last_case(&finished.stdout).map(|(count, _)| count);
                 (verdict::read(&one_run::last(finished), asked), earlier_cases)
@@ -222,7 +222,7 @@ impl Runner {
         }
     }
 
-    /// Returns the limits of each process. The processor time is shorter than the wall-clock time,
+    /// Returns the limits of each process. The processor time is shorter than the time limit,
     /// so that an endless loop can be distinguished from a process that waits.
     pub fn limits(&self) -> Limits {
         Limits {

@@ -9,7 +9,7 @@
 //! - *A line that does not match* the requested test or the exit code was not written by the test
 //!   harness. This is a fail. It cannot normally happen under the judge, because student code
 //!   cannot write to the judge's standard output.
-//! - *Out of time*, by the wall clock or the processor clock. This is undecided, because a clock
+//! - *Out of time*, by the stopwatch or the processor clock. This is undecided, because a clock
 //!   must not decide about correctness. An undecided test earns no points, but does not count as
 //!   wrong.
 //! - *Killed from outside*, for example by a machine that is short of memory. This is undecided.
@@ -104,7 +104,7 @@ pub struct RunRequest<'a> {
     pub judge: bool,
     /// The memory limit, in MiB.
     pub memory_mib: u64,
-    /// The wall-clock time limit.
+    /// The time limit.
     pub backstop: Duration,
 }
 

@@ -54,6 +54,51 @@ fn repeated_hangs_end_the_run_early() {
     assert!(undecided >= 4 && left_out >= 2 && undecided + left_out == 8, "{found:?}");
 }
 
+/// Runs an endless script on one core with seven busy loops, until its time is up.
+#[cfg(target_os = "linux")]
+fn beside_busy_loops(
+    script: &str,
+    limit: std::time::Duration,
+) -> grader::grading::process::Finished {
+    use rustix::thread::{CpuSet, sched_getcpu, sched_setaffinity};
+    use std::sync::atomic::{AtomicBool, Ordering};
+    let is_over = AtomicBool::new(false);
+    let mut core = CpuSet::new();
+    core.set(sched_getcpu());
+    let bind = || sched_setaffinity(None, &core).unwrap();
+    std::thread::scope(|scope| {
+        for _ in 0..7 {
+            scope.spawn(|| {
+                bind();
+                while !is_over.load(Ordering::Relaxed) {
+                    std::hint::spin_loop();
+                }
+            });
+        }
+        let runner = scope.spawn(|| {
+            bind();
+            let mut command = std::process::Command::new("/bin/sh");
+            command.args(["-c", script]);
+            grader::grading::process::run(command, limit)
+        });
+        let finished = runner.join();
+        is_over.store(true, Ordering::Relaxed);
+        finished.unwrap().unwrap()
+    })
+}
+
+/// More load only makes the runs longer, so it cannot fail this test. The second script stands for a
+/// judge with its subject.
+#[cfg(target_os = "linux")]
+#[test]
+fn waiting_for_a_core_does_not_count() {
+    let limit = std::time::Duration::from_millis(500);
+    for script in ["while :; do :; done", "(while :; do :; done) & wait"] {
+        let finished = beside_busy_loops(script, limit);
+        assert!(finished.timed_out && finished.took > 2 * limit, "{script}: {finished:?}");
+    }
+}
+
 /// A worker stays on its core if there are as many cores as workers. Otherwise the system chooses
 /// the core.
 #[cfg(target_os = "linux")]

@@ -14,6 +14,7 @@ pub mod link;
 pub mod notation;
 pub mod rng;
 pub mod seam;
+pub mod stopwatch;
 pub mod trace;
 
 // These crates are dependencies only for their features. Otherwise cargo would call them unused.

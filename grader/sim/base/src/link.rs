@@ -18,11 +18,12 @@ use std::marker::PhantomData;
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::failure::{Failure, Outcome};
 use crate::harness::{SECRET_ARGS, panics};
 use crate::seam::{Answer, Protocol, Subject, read_frame, write_frame};
+use crate::stopwatch::Stopwatch;
 
 /// A connection to one running subject.
 pub trait Link<P: Protocol> {
@@ -67,8 +68,9 @@ fn into_failure(panic: panics::Panic) -> Failure {
     Failure::Panicked { message: panic.message, at: panic.at }
 }
 
-/// The longest time that a subject may take for one input. This is only a backstop: the reference
-/// needs a few thousandths of this time. If a subject exceeds it, the verdict is *undecided*.
+/// The longest time that a subject may take for one input, by a [`Stopwatch`]. This is only a
+/// backstop: the reference needs a few thousandths of this time. If a subject exceeds it, the verdict
+/// is *undecided*.
 pub const ANSWER_BACKSTOP: Duration = Duration::from_secs(20);
 
 /// These words are in the reason of a run that is undecided because of the machine.
@@ -117,38 +119,40 @@ impl<P: Protocol> Launch<P> for Process {
             return Err(undecided(io::Error::other("the process has no pipes")));
         };
         let stdin = BufWriter::new(stdin);
-        let answers = BufReader::new(Patient { stdout, until: Instant::now() });
+        let answers = BufReader::new(Patient { stdout, stopwatch: Stopwatch::start(child.id()) });
         let (mute, speaks) = (self.mute, PhantomData);
         Ok(Box::new(PipeLink::<P> { child, stdin, answers, mute, has_answered: false, speaks }))
     }
 }
 
-/// A subject's output. Each read waits at most until `until` (on Unix; elsewhere, only the grader's
-/// own backstop applies). There is no separate thread for reading, because two thread switches take
-/// longer than most answers.
+/// A subject's output. A read waits at most until the stopwatch shows [`ANSWER_BACKSTOP`] (on Unix;
+/// elsewhere, only the grader's own backstop applies). There is no separate thread for reading,
+/// because two thread switches take longer than most answers.
 struct Patient {
     stdout: ChildStdout,
-    until: Instant,
+    /// Started with the last input.
+    stopwatch: Stopwatch,
 }
 
 impl Read for Patient {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         #[cfg(unix)]
-        wait_for(&self.stdout, self.until)?;
+        wait_for(&self.stdout, &mut self.stopwatch)?;
         self.stdout.read(buffer)
     }
 }
 
 /// Waits until there is data or the end of the output.
 #[cfg(unix)]
-fn wait_for(stdout: &ChildStdout, until: Instant) -> io::Result<()> {
+fn wait_for(stdout: &ChildStdout, stopwatch: &mut Stopwatch) -> io::Result<()> {
     use rustix::event::{PollFd, PollFlags, Timespec, poll};
+    const POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
     loop {
-        let left = until.saturating_duration_since(Instant::now());
-        let left = Timespec::try_from(left).map_err(io::Error::other)?;
-        match poll(&mut [PollFd::new(stdout, PollFlags::IN)], Some(&left)) {
-            Ok(0) => return Err(io::ErrorKind::TimedOut.into()),
-            Err(rustix::io::Errno::INTR) => {}
+        match poll(&mut [PollFd::new(stdout, PollFlags::IN)], Some(&POLL_INTERVAL)) {
+            Ok(0) if stopwatch.elapsed() >= ANSWER_BACKSTOP => {
+                return Err(io::ErrorKind::TimedOut.into());
+            }
+            Ok(0) | Err(rustix::io::Errno::INTR) => {}
             ready => return ready.map(drop).map_err(io::Error::from),
         }
     }
@@ -169,7 +173,7 @@ impl<P: Protocol> Link<P> for PipeLink<P> {
         // better reason.
         let is_sent = write_frame(&mut self.stdin, &input).is_ok();
         // This limit is real time, because a real process may hang. Then the verdict is undecided.
-        self.answers.get_mut().until = Instant::now() + ANSWER_BACKSTOP;
+        self.answers.get_mut().stopwatch = Stopwatch::start(self.child.id());
         let answer = read_frame(&mut self.answers);
         self.has_answered |= matches!(answer, Ok(Some(_)));
         match answer {
@@ -180,7 +184,7 @@ impl<P: Protocol> Link<P> for PipeLink<P> {
             Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => Err(self.ended(is_sent)),
             Err(e) if e.kind() == io::ErrorKind::TimedOut => Err(Failure::Undecided {
                 why: format!(
-                    "the subject did not answer one input within {} s; it may be in an endless loop",
+                    "the subject did not answer one input within {} s; it is endless or slow",
                     ANSWER_BACKSTOP.as_secs()
                 ),
             }),
@@ -195,8 +199,8 @@ impl<P: Protocol> PipeLink<P> {
     /// Explains why the subject's output has ended. `is_sent` is true if the pipe took the input.
     fn ended(&mut self, is_sent: bool) -> Failure {
         let has_started = self.has_answered || (is_sent && !is_unread(self.stdin.get_ref()));
-        let until = Instant::now() + ANSWER_BACKSTOP;
-        while Instant::now() < until {
+        let mut stopwatch = Stopwatch::start(self.child.id());
+        while stopwatch.elapsed() < ANSWER_BACKSTOP {
             match self.child.try_wait() {
                 Ok(Some(status)) if has_started => return describe_end(status),
                 Ok(Some(status)) => {

@@ -93,7 +93,7 @@ impl Context<'_> {
         if undecided {
             text += &self.row(
                 "means",
-                "the test gave no verdict, even when it ran again alone. It counts neither as passed nor as failed. To find an endless loop, start the test in a debugger, press Ctrl-C, and type bt. If your code is not the cause, ask your instructor",
+                "the test gave no verdict, even when it ran again alone. It counts neither as passed nor as failed. To find an endless loop, start the test in a debugger, press Ctrl-C, and type bt. If the machine is slow or under a heavy load, raise the time limit with --backstop",
             );
         }
         // A slow machine also leaves a test undecided, so only an endless call points to a hole.
