@@ -10,7 +10,7 @@
 //!
 //! [`focus`] chooses the failure to explain, and [`failures`] remembers it for the hints.
 //! [`determinism`] compares runs, and [`lint`] finds likely causes when they differ. [`last_call`]
-//! finds an endless loop, and [`milestones`] the unwritten parts of a student's own Raft.
+//! finds an endless or slow call, and [`milestones`] the unwritten parts of a student's own Raft.
 //! [`finishes`] says when a stage is done. [`report`] prints the table, the explanation and the
 //! JSON file.
 //!

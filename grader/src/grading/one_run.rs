@@ -40,6 +40,11 @@ pub(crate) fn last_case(text: &str) -> Option<(u64, &str)> {
     Some((earlier.parse().ok()?, output))
 }
 
+/// Returns the most bytes that the marks of this many small cases take, on both streams.
+pub(crate) fn marks_bytes(cases: u64) -> u64 {
+    2 * cases * format!("{NEXT_CASE}{cases}\n").len() as u64
+}
+
 /// The output of a replay that has ended.
 pub(crate) struct Held {
     /// The last verdict line, or an empty text.

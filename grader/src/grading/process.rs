@@ -51,10 +51,19 @@ pub fn run_until(
 
 /// Works like [`run_until`], and passes the process's time so far to `stop`.
 pub fn run_timed(
-    mut command: Command,
+    command: Command,
     backstop: Duration,
     stop: &mut dyn FnMut(Duration) -> bool,
 ) -> io::Result<Finished> {
+    run_counting_output(command, backstop, stop).map(|(finished, _)| finished)
+}
+
+/// Works like [`run_timed`], and also returns the number of bytes that the process has printed.
+pub(crate) fn run_counting_output(
+    mut command: Command,
+    backstop: Duration,
+    stop: &mut dyn FnMut(Duration) -> bool,
+) -> io::Result<(Finished, u64)> {
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let started = Instant::now();
     let mut tree = ProcessTree::spawn(&mut command)?;
@@ -68,7 +77,11 @@ pub fn run_timed(
     let timed_out = wait_until(&mut tree.child, is_over)?.is_none();
     let status = tree.kill()?;
     let took = started.elapsed();
-    Ok(Finished { status, timed_out, stdout: receive(&stdout), stderr: receive(&stderr), took })
+    let (stdout, stderr) = (receive(&stdout), receive(&stderr));
+    let printed_bytes = stdout.len() + stderr.len();
+    let finished =
+        Finished { status, timed_out, stdout: stdout.text(), stderr: stderr.text(), took };
+    Ok((finished, printed_bytes))
 }
 
 /// A running process with all its descendants.
@@ -200,7 +213,7 @@ pub(crate) fn wait_until(
     }
 }
 
-fn collect(stream: Option<impl Read + Send + 'static>) -> Receiver<String> {
+fn collect(stream: Option<impl Read + Send + 'static>) -> Receiver<Bounded> {
     let (sender, receiver) = channel();
     if let Some(mut stream) = stream {
         thread::spawn(move || {
@@ -213,13 +226,13 @@ fn collect(stream: Option<impl Read + Send + 'static>) -> Receiver<String> {
                     Ok(0) | Err(_) => break,
                 }
             }
-            let _ = sender.send(kept.text());
+            let _ = sender.send(kept);
         });
     }
     receiver
 }
 
-fn receive(stream: &Receiver<String>) -> String {
+fn receive(stream: &Receiver<Bounded>) -> Bounded {
     // The stream ends as soon as the group is killed, unless a process has left the group and kept
     // the pipe open. Do not wait for such a process.
     stream.recv_timeout(Duration::from_secs(2)).unwrap_or_default()
@@ -245,6 +258,11 @@ impl Bounded {
             self.tail.drain(..surplus);
             self.dropped += surplus;
         }
+    }
+
+    /// Returns the length of the whole stream.
+    fn len(&self) -> u64 {
+        (self.head.len() + self.dropped + self.tail.len()) as u64
     }
 
     fn text(self) -> String {

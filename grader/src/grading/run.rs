@@ -209,10 +209,13 @@ impl Runner {
             memory_mib: self.limits.memory_mib,
             backstop,
         };
-        match process::run_timed(command, backstop, stop) {
-            Ok(finished) => {
+        match process::run_counting_output(command, backstop, stop) {
+            Ok((finished, printed_bytes)) => {
                 let earlier_cases = one_run::last_case(&finished.stdout).map(|(count, _)| count);
-                (verdict::read(&one_run::last(finished), asked), earlier_cases)
+                let mut outcome = verdict::read(&one_run::last(finished), asked);
+                let marks_bytes = one_run::marks_bytes(earlier_cases.unwrap_or(0));
+                outcome.note_output(printed_bytes.saturating_sub(marks_bytes));
+                (outcome, earlier_cases)
             }
             Err(e) => {
                 let program = shown(&job.program);

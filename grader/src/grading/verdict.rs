@@ -11,7 +11,7 @@
 //!   cannot write to the judge's standard output.
 //! - *Out of time*, by the stopwatch or the processor clock. This is undecided, because a clock
 //!   must not decide about correctness. An undecided test earns no points, but does not count as
-//!   wrong.
+//!   wrong. The reason says only what is known: the code is endless or slow, or has printed much.
 //! - *Killed from outside*, for example by a machine that is short of memory. This is undecided.
 //! - *A hole that is not written yet* is not a failure. It is the next task.
 
@@ -130,6 +130,11 @@ pub const LINE: &str = "{\"tinykv_verdict\":";
 /// A test with more inputs than this counts as a storm, a test with many random faults.
 const STORM: u64 = 1000;
 
+/// The least output that is named as the reason for an undecided test, in MB.
+const MIN_NOISE_MB: u64 = 1;
+
+const PRINTED: &str = "your code printed ";
+
 /// Returns true if a test checks a contract on every small case.
 pub fn tries_every_case(test: &str) -> bool {
     test.contains("::cases::")
@@ -165,6 +170,20 @@ impl Outcome {
     /// Returns true if the test is undecided because a process could not start or was killed.
     pub fn is_machine_fault(&self) -> bool {
         self.status == Status::Undecided && self.broke.contains(MACHINE_FAULT)
+    }
+
+    /// Names the output as the first reason of an undecided test, if there was much of it.
+    pub(crate) fn note_output(&mut self, printed_bytes: u64) {
+        let mb = printed_bytes / 1_000_000;
+        if self.status == Status::Undecided && !self.is_machine_fault() && mb >= MIN_NOISE_MB {
+            let why = format!("{PRINTED}{mb} MB, which takes time; remove `dbg!` and `println!`");
+            self.facts.insert(0, std::mem::replace(&mut self.broke, why));
+        }
+    }
+
+    /// Returns true if the test is undecided, and has printed much.
+    pub(crate) fn is_noisy(&self) -> bool {
+        self.status == Status::Undecided && self.broke.starts_with(PRINTED)
     }
 
     /// Creates an outcome without a verdict line. `broke` explains why there is none.
@@ -268,7 +287,7 @@ fn by_end(finished: &Finished, asked: RunRequest<'_>) -> Outcome {
     let who = if asked.judge { "the judge" } else { "the test process" };
     if finished.timed_out {
         return undecided(format!(
-            "{who} was still running at the time limit of {} s; a likely cause is an endless loop or a deadlock",
+            "{who} was still running at the time limit of {} s; your code is in an endless loop or a deadlock, or it is slow",
             asked.backstop.as_secs()
         ));
     }
@@ -285,7 +304,7 @@ fn by_end(finished: &Finished, asked: RunRequest<'_>) -> Outcome {
     }
     match signal(finished) {
         Some(24) => undecided(
-            "the test process used up its processor time; a likely cause is an endless loop".into(),
+            "the test process used up its processor time; your code is in an endless loop, or it is slow".into(),
         ),
         _ if out_of_memory(finished) => fail(format!(
             "the test process ran out of memory: the limit is {} MiB",

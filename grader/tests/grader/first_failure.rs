@@ -199,18 +199,25 @@ fn the_list_and_the_debugger_follow_the_guess() {
 }
 
 #[test]
-fn an_undecided_test_names_a_hole_only_if_a_call_never_returned() {
+fn an_undecided_test_names_a_hole_only_by_its_last_call_or_its_guess() {
     let course = Course::toy("guess-of-a-hang");
     let hang = "if self.len() > 0 { loop { std::thread::park(); } }";
     course.inject(LIB, "Store::scan", hang);
     let grade = || course.grade(&["2", "--backstop", "2"]);
     grade().says("undecided: stage2::scan").omits("a guess");
+    course.write(GUESSES, "stage2::scan::keys_come_in_order 1.put\n");
+    grade().says("undecided: stage2::scan").says("a guess: 1.put in");
+    course.write(GUESSES, "");
     // The toy has no simulator, which would write this file.
     let open_call = r#"if let Ok(file) = std::env::var("TINYKV_OPEN_CALL") {
         std::fs::write(file, "1 1 scan").unwrap();
     }"#;
     course.inject(LIB, "Store::scan", open_call);
-    grade().says("undecided: stage2::scan").says("never returned: scan").says("a guess: 2.scan in");
+    grade()
+        .says("undecided: stage2::scan")
+        .says("endless or slow: scan")
+        .omits("never returned")
+        .says("a guess: 2.scan in");
 }
 
 #[test]

@@ -126,7 +126,9 @@ fn an_endless_loop_is_undecided_and_not_wrong() {
         .says("1/3   1.5/6")
         .says("undecided")
         .says("endless loop")
-        .says("It counts neither as passed");
+        .says("It counts neither as passed")
+        .says("--backstop")
+        .omits("your code printed");
     // Waiting can be distinguished from a loop, because it uses no processor time.
     let course = Course::toy("wait");
     course.inject(
@@ -167,6 +169,18 @@ fn an_endless_print_costs_neither_memory_nor_the_verdict() {
         "for n in 0..2_000 { println!(\"line {n:>4000} of a very chatty student\"); }",
     );
     course.grade(&["1"]).ends(0);
+}
+
+#[test]
+fn an_undecided_test_that_has_printed_much_says_so_first() {
+    let course = Course::toy("noisy");
+    let noise = "eprintln!(\"{}\", \"7,\\n\".repeat(1_100_000)); loop { std::thread::park(); }";
+    course.inject(LIB, "Store::get", noise);
+    course
+        .grade(&["1", "--backstop", "2"])
+        .ends(1)
+        .says("why     your code printed 3 MB, which takes time; remove `dbg!`")
+        .omits("debugger");
 }
 
 #[test]

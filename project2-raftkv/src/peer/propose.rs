@@ -18,7 +18,7 @@ impl<N: RaftNode> Peer<N> {
     /// - An accepted write is one new entry in this leader's log. It changes no key outside the
     ///   region: a range that extends beyond the region is shortened.
     /// - Its client waits, with its deadline, for the result of this very entry. Another leader may
-    ///   still replace the entry.
+    ///   still replace the entry. Thousands may wait, so a call cannot look at all of them.
     /// - A refused write has appended nothing, so every refusal is definite.
     ///
     /// # Errors

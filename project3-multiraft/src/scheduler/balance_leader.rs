@@ -14,6 +14,8 @@ use super::proposal::{Change, Kind, Proposal};
 ///
 /// The best one relieves the store with the most leaders, and goes to the region's store with the
 /// fewest. Ties are your choice.
+///
+/// A tick may call this many times for 10,000 regions, so a call cannot rate every transfer.
 pub fn balance_leader(board: &Board<'_>) -> Option<Proposal> {
     // BEGIN SOLUTION 3C.balance_leader
     let mut stores = board.in_service();

@@ -78,6 +78,8 @@ impl RegionMap {
 
     /// Returns the region that contains `key`, or `None` if the key lies in a hole.
     /// A hole is a gap in the map: keys that no known region contains.
+    ///
+    /// Each heartbeat may call this among 10,000 regions, so it cannot look at all of them.
     pub fn find(&self, key: &[u8]) -> Option<&RegionInfo> {
         // BEGIN SOLUTION 3C.region_map
         let (_, id) =
@@ -102,6 +104,8 @@ impl RegionMap {
 
     /// Returns the regions that have keys in `[start, end)`, in key order. An empty `end` means no
     /// upper bound. The first region may begin before `start`.
+    ///
+    /// Each heartbeat may call this among 10,000 regions, so it cannot look at all of them.
     pub fn scan(&self, start: &[u8], end: &[u8]) -> Vec<&RegionInfo> {
         // BEGIN SOLUTION 3C.region_map
         // The region that contains `start` may begin before it. If the scan missed that region, so
@@ -125,6 +129,7 @@ impl RegionMap {
     /// new one. Returns the ids of the removed overlapping regions, without the region's own id.
     ///
     /// The caller has checked that the new region is not older than the regions that it replaces.
+    /// Like [`find`](Self::find), this cannot look at all regions.
     pub fn put(&mut self, info: RegionInfo) -> Vec<u64> {
         // BEGIN SOLUTION 3C.region_map
         let replaced: Vec<u64> = self.overlaps(&info).iter().map(|old| old.id()).collect();

@@ -73,6 +73,8 @@ impl<'r> MvccReader<'r> {
     /// Returns the newest record of `key` with a commit timestamp at or below `ts`, and that
     /// timestamp. The record can be of any kind.
     /// It is never the record of another key.
+    ///
+    /// The newer records are not read, because a key may have thousands. Stage 4C counts the reads.
     pub fn seek_write(&self, key: &[u8], ts: TimeStamp) -> Result<Option<(TimeStamp, Write)>> {
         // BEGIN SOLUTION 4A.seek_write
         // The range ends with this key. If all its records are newer than `ts`, an open range would
@@ -89,7 +91,7 @@ impl<'r> MvccReader<'r> {
 
     /// Returns the newest `Put` or `Delete` record of `key` at or below `ts`, and its commit
     /// timestamp. Records of the kinds `Lock` and `Rollback` do not change the key, so the search
-    /// continues below them.
+    /// continues below them. It reads no record above `ts` or below its result; stage 4C counts that.
     pub fn seek_change(&self, key: &[u8], ts: TimeStamp) -> Result<Option<(TimeStamp, Write)>> {
         // BEGIN SOLUTION 4A.get_value
         let mut below = Some(ts);

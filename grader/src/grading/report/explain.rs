@@ -38,6 +38,13 @@ const WIDTH: usize = 96;
 /// The number of other failures that are listed by name.
 const NAMED: usize = 5;
 
+const NO_VERDICT: &str = "the test gave no verdict, even when it ran again alone. It counts neither \
+    as passed nor as failed";
+
+const WHERE_THE_TIME_GOES: &str = "To see where the time goes, start the test in a debugger, press \
+    Ctrl-C, and type bt. If the machine is slow or under a heavy load, raise the time limit with \
+    --backstop";
+
 impl Context<'_> {
     /// The explanation of the first stage that did not pass; empty if all passed.
     pub fn first(&self, report: &Report) -> String {
@@ -90,14 +97,13 @@ impl Context<'_> {
         for fact in &outcome.facts {
             text += &self.row("fact", fact);
         }
-        if undecided {
-            text += &self.row(
-                "means",
-                "the test gave no verdict, even when it ran again alone. It counts neither as passed nor as failed. To find an endless loop, start the test in a debugger, press Ctrl-C, and type bt. If the machine is slow or under a heavy load, raise the time limit with --backstop",
-            );
+        if outcome.is_noisy() {
+            text += &self.row("means", NO_VERDICT);
+        } else if undecided {
+            text += &self.row("means", &format!("{NO_VERDICT}. {WHERE_THE_TIME_GOES}"));
         }
-        // A slow machine also leaves a test undecided, so only an endless call points to a hole.
-        let is_mistake = !undecided || last_call::is_known(outcome);
+        // Output can come from any hole, and a fault of the machine comes from none.
+        let is_mistake = !outcome.is_noisy() && !outcome.is_machine_fault();
         let has_guess = is_mistake && !lint::is_about_determinism(&test.name);
         let likely = if has_guess { self.likely_holes(test) } else { Vec::new() };
         text += &self.row("hole", &guess(&likely));
@@ -108,7 +114,7 @@ impl Context<'_> {
         let judge = if report.judge { " --judge" } else { "" };
         text += &self
             .command("again", &format!("cargo grade replay {} --seed {seed}{judge}", test.name));
-        if last_call::never_returned(outcome) {
+        if last_call::never_returned(outcome) && !outcome.is_noisy() {
             let command = format!("cargo grade replay {} --seed {seed} --debugger", test.name);
             text += &self.command("debug", &command);
         } else if outcome.seed.is_some() {
@@ -145,8 +151,11 @@ impl Context<'_> {
 
     /// Returns the holes that are likely to have the mistake, the likeliest first.
     fn likely_holes(&self, test: &TestReport) -> Vec<&Hole> {
-        // A storm needs all holes, so its last one says nothing about the mistake.
-        let last = Some(test.after.as_str()).filter(|_| !test.is_storm());
+        // A storm needs all holes, so its last one says nothing about the mistake. Neither does that
+        // of a test whose time has run out over many calls.
+        let is_spread =
+            test.outcome.status == Status::Undecided && !last_call::is_known(&test.outcome);
+        let last = Some(test.after.as_str()).filter(|_| !test.is_storm() && !is_spread);
         self.holes.guess_after(self.course, &test.name, test.outcome.broken_contract(), last)
     }
 

@@ -54,7 +54,7 @@ impl Cluster {
     ///   regions cannot be compared.
     ///
     /// Every other report is accepted. The map then has all that it says, and no region that
-    /// overlaps it.
+    /// overlaps it. There may be 10,000 regions, so a report cannot be compared with all of them.
     ///
     /// The disk follows the map, so that a restart finds the same ranges, epochs and peers under
     /// `saved::region_key`. A report that changes none of these writes nothing. No answer waits for

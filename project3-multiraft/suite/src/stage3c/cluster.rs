@@ -100,6 +100,11 @@ fn an_uneven_cluster_becomes_balanced_and_stable(run: &mut World) -> Outcome {
 
 // graded: 3C after 3C.balance_leader, chapter-3c.md#the-whole-cluster
 /// Balancing also works with 10,000 regions on 90 of 100 stores.
+///
+/// Each region reports many times, so code that looks at all regions for one report is too slow.
+///
+/// Hint: if the test runs out of time, check that `find` and `scan` go straight to their start key,
+/// and that `scan` stops at its end key.
 fn a_large_cluster_becomes_balanced_and_stable(run: &mut World) -> Outcome {
     evens_out(run, 10_000, 90, 100, 15)
 }

@@ -257,7 +257,8 @@ fn keys_only_leaves_the_values_out(run: &mut World) -> Outcome {
 /// A key with a thousand versions must cost no more than a key with one. A scan that steps over
 /// every version has the right result, but becomes slower with each write.
 ///
-/// Hint: use `seek` to move past the remaining versions of a key.
+/// Hint: use `seek` to move past the remaining versions of a key. The reads of `seek_write` and
+/// `seek_change` from stage 4A count, too: they must start at their timestamp.
 fn a_scan_does_not_read_skipped_versions(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     for key in [b"a", b"b", b"c"] {

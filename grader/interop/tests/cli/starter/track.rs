@@ -106,7 +106,7 @@ impl Student {
         for code in ["loop { std::hint::black_box(0); }", recursion] {
             self.writes(&[], &[(ANSWER_VOTE, code)]);
             let text = self.grades("--test a_node_votes_once_a_term --backstop 3", 1);
-            has(&text, &["never returned: `step`", "RequestVote", "--seed 1 --debugger"]);
+            has(&text, &["endless or slow: `step`", "RequestVote", "--seed 1 --debugger"]);
             let text = self.grades("play docs/scripts/election.play", 1);
             has(&text, &["n1 candidate", "failed: line 3, deliver n1 n2 vote", "an endless"]);
         }

@@ -172,6 +172,7 @@ fn long_history(choices: &mut Choices) -> Case<ScanRequest> {
 /// neither. In the last cases, a key has many versions, and the scan must not read them all.
 ///
 /// Hint: follow both cursors through the rows of the failing case. Where are they after each key?
+/// The reads of `seek_write` and `seek_change` from stage 4A count, too.
 fn every_small_scan_keeps_the_contracts(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let (mut checks, mut cost) = (Checks::new(&CHECKS), Checks::new(&COST));
