@@ -49,18 +49,11 @@ impl<N: RaftNode> Peer<N> {
         let changes_log = has_snapshot || ready.hard_state.is_some() || !ready.entries.is_empty();
         let needs_write = changes_log || round.log.sync || !round.log.ops.is_empty();
         self.take_apart(ready, round)?;
-        // A write of the unchanged state for each heartbeat would pile up before a slow disk.
-        let waits_for_write = |last: &Unpersisted| last.number == number && last.sync;
-        if !needs_write && !self.unpersisted.back().is_some_and(waits_for_write) {
-            round.log = LogBatch::default();
-        }
-        // A task without entries would cost a commit of the data, even for a heartbeat.
-        round.apply.retain(|task| !task.entries.is_empty());
+        self.drop_empty_work(number, needs_write, round);
         if let Some(committed) = committed {
             self.node.storage_mut().handed_out(committed);
         }
-        // Use `=` and not `+=`, so that the result is right even if `take_apart` also counts the
-        // entries.
+        // Not `+=`, because some solutions of `take_apart` count the entries, too.
         self.log_bytes = log_bytes;
         // Consensus has already dropped its log for the snapshot, so the snapshot must not be lost.
         assert!(
@@ -68,6 +61,18 @@ impl<N: RaftNode> Peer<N> {
             "`take_apart` has lost the snapshot of Ready {number}: it must go to `restore`"
         );
         Ok(true)
+    }
+
+    /// Removes the empty work that some solutions of `take_apart` add for Ready `number`. The
+    /// reference adds none. `needs_write` is true if this Ready or its round has something to write.
+    fn drop_empty_work(&self, number: u64, needs_write: bool, round: &mut Round) {
+        // A write of the unchanged state for each heartbeat would pile up before a slow disk.
+        let waits_for_write = |last: &Unpersisted| last.number == number && last.sync;
+        if !needs_write && !self.unpersisted.back().is_some_and(waits_for_write) {
+            round.log = LogBatch::default();
+        }
+        // A task without entries would cost a commit of the data, even for a heartbeat.
+        round.apply.retain(|task| !task.entries.is_empty());
     }
 
     /// Adds a Ready's work to the round, which keeps the work of earlier Readys. The node gets
