@@ -46,12 +46,15 @@ pub(crate) fn added_uses(workspace: &Workspace, sources: &Files) -> Vec<String> 
     uses
 }
 
-/// Returns true if the code of a line has a path that begins with this crate.
+/// Returns true if the code of a line has a path that begins with this crate, or imports it.
 fn names(line: &str, name: &str) -> bool {
     let code = line.split("//").next().unwrap_or_default();
-    let mut paths = code.split(|c: char| !c.is_alphanumeric() && c != '_' && c != ':');
-    paths.any(|path| path.trim_start_matches(':').starts_with(&format!("{name}::")))
-        || code.contains(&format!("use {name} as "))
+    let words = code.split(|c: char| !c.is_alphanumeric() && c != '_' && c != ':');
+    let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+    let begins_path = |word: &&str| word.trim_start_matches(':').starts_with(&format!("{name}::"));
+    let is_import =
+        |three: &[&str]| three == ["use", name, "as"] || three == ["extern", "crate", name];
+    words.iter().any(begins_path) || words.windows(3).any(is_import)
 }
 
 /// Returns the dependencies of a package's library, as its code spells them.

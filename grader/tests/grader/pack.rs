@@ -63,6 +63,16 @@ fn included_paths_never_leave_the_course() {
 }
 
 #[test]
+fn pack_finds_an_added_dependency_in_extern_crate() {
+    let course = Course::toy_starter("pack-extern-crate");
+    course.append("kv/Cargo.toml", "[dependencies]\nkv-suite = { path = \"../kv-suite\" }\n");
+    course.append("kv/src/lib.rs", "// extern crate kv_suite;\nextern crate kv_suite_2;\n");
+    course.grade(&["pack", "first.zip"]).ends(0);
+    course.append("kv/src/lib.rs", "#[macro_use]\nextern crate kv_suite;\n");
+    course.grade(&["pack", "second.zip"]).complains("it uses kv_suite in kv/src/lib.rs");
+}
+
+#[test]
 fn pack_fails_if_a_source_uses_an_added_dependency() {
     let course = Course::toy_starter("pack-dependency");
     course.append("kv/Cargo.toml", "[dependencies]\nkv-suite = { path = \"../kv-suite\" }\n");

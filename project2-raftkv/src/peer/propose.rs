@@ -16,7 +16,7 @@ impl<N: RaftNode> Peer<N> {
     /// Proposes a write, or returns it to the caller with a refusal.
     ///
     /// - An accepted write is one new entry in this leader's log. It changes no key outside the
-    ///   region: a range that extends beyond the region is shortened.
+    ///   region: a range that extends beyond the region is shortened. A range may lie in the tail.
     /// - Its client waits, with its deadline, for the result of this very entry. Another leader may
     ///   still replace the entry. Thousands may wait, so a call cannot look at all of them.
     /// - A refused write has appended nothing, so every refusal is definite.

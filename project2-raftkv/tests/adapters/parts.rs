@@ -20,7 +20,7 @@ use raftkv::store::answer;
 use raftkv::{Error, Refusal, Result, cmd, keys};
 use raftkv_suite::harness::unit::protocol::{
     ClientAnswer, Dump, Effect, Entry, File, Input, Opened, Outcome, Parts, Round as Shown, State,
-    Stop,
+    Stop, TAIL_KEY,
 };
 use serde_bytes::ByteBuf;
 use sim::disk::RecordingDisk;
@@ -195,7 +195,12 @@ impl Open {
                     key: raw_key(&key),
                     value: value.into_vec(),
                 };
-                let request = cmd::write_request(header(&to), puts.into_iter().map(put).collect());
+                let mut changes: Vec<Modify> = puts.into_iter().map(put).collect();
+                if changes.is_empty() {
+                    let range = standalone::keys::raw_range(&TAIL_KEY, b"");
+                    changes.push(Modify::DeleteRange { cf: CF_DEFAULT, range });
+                }
+                let request = cmd::write_request(header(&to), changes);
                 let (callback, waiter) = callback();
                 let taken = self.peer().propose(Write { request, callback, deadline });
                 self.taken(number, taken, Waits::Write(waiter))

@@ -66,7 +66,8 @@ impl<S: Storage> MemberNode<S> {
     /// [`MembershipNode`](super::MembershipNode).
     ///
     /// The members change on every node, not only on a leader: any other node may lead next. A
-    /// transfer ends if its transferee loses its vote. Returns the new members.
+    /// transfer ends if its transferee loses its vote. A leader that becomes a learner starts no
+    /// transfer, because that would stop the writes. Returns the new members.
     ///
     /// # Errors
     /// [`Error::BadChange`], or the storage failed.

@@ -72,7 +72,7 @@ impl Operator {
     /// - `Cancel` if the region cannot take the current step, or if someone else has changed its
     ///   peers since `epoch`. The plan was safe only for the peers that it was made for. Each
     ///   change of peers raises `conf_ver` by one. The plan's own changes never cancel it, even
-    ///   while its new peer is catching up.
+    ///   while its new peer is catching up. Neither does a split.
     pub fn advance(&mut self, region: &RegionInfo, now: Millis, timeout: Millis) -> Next {
         // BEGIN SOLUTION 3C.operator
         // One report may show several steps as done. The search never goes back: a promoted peer

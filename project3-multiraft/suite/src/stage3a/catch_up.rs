@@ -216,9 +216,10 @@ fn a_request_for_the_leader_itself_ends_the_transfer(run: &mut World) -> Outcome
 }
 
 // graded: 3A after 3A.give_up, chapter-3a.md#a-leader-hands-over
-/// A transferee that needs a snapshot gets it during the transfer, and then takes over.
+/// A voter that needs a snapshot gets it, and can then take over.
 ///
-/// This happens if the leader has compacted the missing entries.
+/// This happens if the leader has compacted the missing entries. The leader may begin the transfer at
+/// once, or refuse it until the voter has the snapshot.
 ///
 /// Hint: the acknowledgement of a snapshot counts like that of an append.
 fn a_voter_that_needs_a_snapshot_gets_one(run: &mut World) -> Outcome {
@@ -230,13 +231,17 @@ fn a_voter_that_needs_a_snapshot_gets_one(run: &mut World) -> Outcome {
     let applied = net.status(1)?.applied;
     net.compact(1, applied)?;
     net.heal();
-    net.transfer(1, 3)?;
+    let is_refused = net.order(1, Input::TransferLeader(3))?.is_err();
     for _ in 0..5 {
         net.tick(1)?;
     }
-    let why = format!(
+    let mut why = format!(
         "n3 was cut off, and n1's log starts after entry {applied}; n1 was asked to hand over to n3"
     );
+    if is_refused {
+        why += "; it refused, and was asked again after five heartbeats";
+        net.transfer(1, 3)?;
+    }
     net.expect_role(3, Role::Leader, &why)?;
     net.beats(3)?;
     expect_works(&mut net, 3, &why)

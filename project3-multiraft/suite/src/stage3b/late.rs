@@ -7,6 +7,7 @@ use sim::cluster::protocol::Cluster;
 use sim::failure::Outcome;
 use sim::harness::Run;
 
+use super::cases::in_term;
 use crate::harness::store::bench::{Bench, ensure};
 use crate::harness::store::script::{
     LEADER, ME, OTHER, PARENT, TERM, at_conf_ver, change, child, heartbeat, parent, tombstone,
@@ -67,8 +68,10 @@ fn a_message_without_an_address_is_dropped(run: &mut Run<'_, Cluster>) -> Outcom
 /// Hint: neither condition is enough alone, and the version does not count.
 fn only_a_removed_sender_is_turned_away(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = Bench::new(run, parent())?;
-    for (from, conf_ver, who) in [(LEADER, 2, "a member"), (voter(14, 4), 4, "an unknown peer")] {
-        bench.deliver(&heartbeat(&at_conf_ver(parent(), conf_ver), from, ME))?;
+    // A term has only one leader.
+    let senders = [(LEADER, TERM, 2, "a member"), (voter(14, 4), TERM + 1, 4, "an unknown peer")];
+    for (from, term, conf_ver, who) in senders {
+        bench.deliver(&in_term(heartbeat(&at_conf_ver(parent(), conf_ver), from, ME), term))?;
         ensure(
             bench.has_sent(MsgHeartbeatResponse) && !reports_removal(&bench),
             "a sender is treated as removed although it is a member or has a newer conf_ver",

@@ -76,10 +76,10 @@ fn a_voter_also_compares_logs_within_its_own_term(run: &mut World) -> Outcome {
         (3, 2, (9, 3), false),
     ];
     for (voted, candidate, last, expected) in rows {
-        let mut node = lab.node(Setup::new(1, 3).log(&[2, 2]).term(3).vote(voted))?;
-        let m = request_vote(candidate, 1, 3, last);
+        let mut node = lab.node(Setup::new(1, 3).log(&[2, 2]).term(4).vote(voted))?;
+        let m = request_vote(candidate, 1, 4, last);
         let why = format!(
-            "its log is [1..2@2], its vote in term 3 is for {}, and it received {}",
+            "its log is [1..2@2], its vote in term 4 is for {}, and it received {}",
             notation::node(voted),
             notation::message(&m)
         );
@@ -92,7 +92,7 @@ fn a_voter_also_compares_logs_within_its_own_term(run: &mut World) -> Outcome {
             notation::message(answer),
         )?;
         let vote = if expected { candidate } else { voted };
-        let text = format!("in term 3 with vote {}", notation::node(vote));
+        let text = format!("in term 4 with vote {}", notation::node(vote));
         expect::status(&mut node, &text, &why, |s| s.vote == vote)?;
     }
     Ok(())

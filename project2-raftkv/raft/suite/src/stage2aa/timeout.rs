@@ -16,11 +16,13 @@ fn et(node: &Node) -> u64 {
     node.config().election_tick
 }
 
-/// Returns the number of ticks until the node asks for votes, at most four election timeouts.
+/// Returns the number of ticks until the node asks for votes in a new term, at most four election
+/// timeouts. A candidate may repeat the requests of its current term.
 fn until_it_campaigns(node: &mut Node) -> Outcome<u64> {
+    let term = node.status()?.term;
     for tick in 1..=4 * et(node) {
         let sent = node.ticks(1)?;
-        if !messages::of_kind(&sent, MessageType::MsgRequestVote).is_empty() {
+        if messages::of_kind(&sent, MessageType::MsgRequestVote).iter().any(|m| m.term > term) {
             return Ok(tick);
         }
     }
@@ -33,7 +35,7 @@ fn until_it_campaigns(node: &mut Node) -> Outcome<u64> {
             node.id,
             et(node)
         ),
-        "it has sent no vote request",
+        format!("it has sent no vote request of a term after {term}"),
     )?;
     Ok(limit)
 }

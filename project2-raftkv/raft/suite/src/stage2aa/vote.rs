@@ -129,7 +129,7 @@ fn a_node_in_any_role_can_grant_a_vote(run: &mut World) -> Outcome {
             _ => drop(node.campaign()?),
         }
         expect::role(&mut node, was, 1, "the test has just brought it into this role")?;
-        let sent = node.tell(request_vote(2, 1, 2, (42, 2)))?;
+        let sent = node.tell(request_vote(2, 1, 2, (42, 1)))?;
         let why = format!(
             "it was a {} in term 1, and n2, which has a longer log, asked in term 2",
             notation::role(was)
@@ -155,7 +155,7 @@ fn a_vote_request_of_an_older_term_gets_no_vote(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let mut node = lab.node(Setup::new(1, 3).term(5))?;
     let why = "it is in term 5, has not voted, and n3 asked in term 3";
-    let sent = node.tell(request_vote(3, 1, 3, (9, 3)))?;
+    let sent = node.tell(request_vote(3, 1, 3, (9, 2)))?;
     let granted = sent
         .iter()
         .find(|packet| packet.kind() == MessageType::MsgRequestVoteResponse && !packet.msg.reject);

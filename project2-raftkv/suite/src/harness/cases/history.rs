@@ -62,6 +62,8 @@ pub(crate) struct Promise {
     pub(crate) ready: Option<usize>,
     /// The number of writes that make its Ready durable.
     pub(crate) due: usize,
+    /// True if its term has ended before a Ready took it. The core may drop such a message.
+    pub(crate) is_optional: bool,
 }
 
 impl Promise {

@@ -175,6 +175,9 @@ impl<'t, 'w, 'a, 'c> Trial<'t, 'w, 'a, 'c> {
         self.history.node.vote = 0;
         self.history.reads.iter_mut().for_each(|read| read.is_doomed = true);
         self.history.prompt.clear();
+        for promise in &mut self.history.promises {
+            promise.is_optional |= promise.ready.is_none();
+        }
         self.answered = self.questions.len();
         self.unacknowledged = None;
         self.role = role;
@@ -192,7 +195,8 @@ impl<'t, 'w, 'a, 'c> Trial<'t, 'w, 'a, 'c> {
 
     fn promise(&mut self, kind: MessageType, index: u64) {
         let (term, needs) = (self.history.node.term, self.history.writes_needed());
-        self.history.promises.push(Promise { kind, term, index, needs, ready: None, due: 0 });
+        let promise = Promise { kind, term, index, needs, ready: None, due: 0, is_optional: false };
+        self.history.promises.push(promise);
     }
 
     fn expect_at_once(&mut self, kind: MessageType) {

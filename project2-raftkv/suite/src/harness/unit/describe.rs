@@ -49,6 +49,11 @@ pub(super) fn input(log: &mut CallLog, input: &Input, has_peer: bool) {
         Input::Campaign => log.call("the node campaigns"),
         Input::Tick(ticks, now) => log.call(format!("Peer::tick(now={now}), {ticks} in a row")),
         Input::Step(bytes) => log.call(format!("Peer::step({})", message(bytes))),
+        Input::Propose { number, header, puts, .. } if puts.is_empty() => {
+            log.call(format!(
+                "Peer::propose(write {number}: delete a range of the tail; {header})"
+            ));
+        }
         Input::Propose { number, header, puts, .. } => {
             let puts = list(puts, " + ", |(key, value)| format!("{}={}", show(key), show(value)));
             log.call(format!("Peer::propose(write {number}: put {puts}; {header})"));

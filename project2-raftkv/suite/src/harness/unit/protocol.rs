@@ -107,6 +107,9 @@ impl std::fmt::Display for Header {
     }
 }
 
+/// A raw key in the tail.
+pub const TAIL_KEY: [u8; 10] = [0xff; 10];
+
 /// An input from the judge.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Input {
@@ -165,7 +168,8 @@ pub enum Input {
     Tick(u64, u64),
     /// `Peer::step` with this encoded `RaftMessage`.
     Step(ByteBuf),
-    /// `Peer::propose`: puts of these keys and values.
+    /// `Peer::propose`: puts of these keys and values. Without puts, the write deletes the range from
+    /// [`TAIL_KEY`] on.
     Propose {
         /// The number of the request.
         number: u32,

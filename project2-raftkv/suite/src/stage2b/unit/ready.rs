@@ -27,12 +27,13 @@ fn entries_and_hard_state_of_a_ready_go_to_the_log(run: &mut Tester<'_>) -> Outc
         "a leader has sent entries 6 and 7",
         "it returned false",
     )?;
-    let appended = round
-        .ops
-        .iter()
-        .any(|op| matches!(op, Op::Append(REGION, new) if *new == entries(6..=7, 6)));
+    // The entries may come in several operations.
+    let appended = round.ops.iter().flat_map(|op| match op {
+        Op::Append(REGION, new) => new.as_slice(),
+        _ => &[],
+    });
     must(
-        appended,
+        appended.eq(&entries(6..=7, 6)),
         "the entries of a Ready are not written",
         "the leader has sent 6..=7 of term 6",
         format!("the round writes {:?}", round.ops),

@@ -207,7 +207,14 @@ fn every_small_request_by_message_keeps_the_contracts(run: &mut World) -> Outcom
 const STARTS_A_TRANSFER: &str =
     "If `must_go_to` names a node, the leader starts a transfer to it instead.";
 
-const GOING: [Check; 2] = [
+const GOING: [Check; 3] = [
+    Check::new("3A.apply", "A leader that becomes a learner starts no transfer", |history| {
+        let call = history.last();
+        let is_demoted =
+            call.before.log.conf.voters.contains(&1) && call.after.log.conf.learners.contains(&1);
+        (is_demoted && !rules::is_handing_over(history))
+            .then(|| call.receivers(MessageType::MsgTimeoutNow).is_empty())
+    }),
     Check::new(
         "3A.go",
         "The remaining voters must still be able to elect a leader. But a transfer stops the \

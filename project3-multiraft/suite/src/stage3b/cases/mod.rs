@@ -60,7 +60,7 @@ fn next_change(region: &Region) -> (RaftCmdRequest, Region) {
     (change_command(header(region), kind, peer), changed(region, kind, peer))
 }
 
-fn in_term(mut message: RaftMessage, term: u64) -> RaftMessage {
+pub(super) fn in_term(mut message: RaftMessage, term: u64) -> RaftMessage {
     message.message.get_or_insert_default().term = term;
     message
 }

@@ -373,13 +373,48 @@ const OVERTAKING: [Check<Overtaken>; 1] =
         call.moment.then(|| !call.has_voted())
     })];
 
-// graded: 3B after 3B.restart, chapter-3b.md#removal, since 0.1.19
+/// A removal during which the power fails before the tombstone is written.
+#[derive(Clone, Copy)]
+struct Interrupted(Removal);
+
+impl Case for Interrupted {
+    type Moment = ();
+
+    fn regions(group: &[Self]) -> Vec<Region> {
+        slots(group).filter_map(|(slot, case)| case.0.first_region(slot)).collect()
+    }
+
+    fn play(group: &[Self], store: &mut SharedStore, checks: &mut Checks<Self>) -> Outcome {
+        slots(group).for_each(|(slot, case)| case.0.prepare(slot, store));
+        store.settle()?;
+        store.stall(Some(Lane::Apply));
+        slots(group).for_each(|(slot, case)| case.0.send_cause(slot, store));
+        store.settle()?;
+        store.power_cut()?;
+        store.stall(None);
+        store.forget_effects();
+        for (slot, case) in slots(group) {
+            store.send(&vote_request(&case.0.region(slot), OTHER, ME));
+        }
+        store.settle()?;
+        store.judge_all(checks, group, ())
+    }
+}
+
+const INTERRUPTING: [Check<Interrupted>; 1] = [Check::new(
+    "3B.destroy",
+    "After a crash at any point, this peer id never votes again.",
+    |call| Some(!call.has_voted()),
+)];
+
+// graded: 3B after 3B.restart, chapter-3b.md#removal, since 0.1.20
 /// A store keeps the contract of `destroy` in every small case.
 ///
 /// A peer in each state applies its removal, is told of it, or is replaced. A synced commit, a
 /// synced write of the log and a job of the region worker must follow, in this order. Then the
 /// tombstone gets a message, also after a restart, and so does the next peer, which is then removed
-/// as well. That peer may also be asked for its vote at each point of the removal.
+/// as well. That peer may also be asked for its vote at each point of the removal. And the power may
+/// fail before the tombstone of a peer without data is written.
 ///
 /// Hint: the failure names the sentence. Does your code skip a step for this kind of peer?
 fn every_small_removal_keeps_the_contract(run: &mut Run<'_, Cluster>) -> Outcome {
@@ -391,6 +426,8 @@ fn every_small_removal_keeps_the_contract(run: &mut Run<'_, Cluster>) -> Outcome
     let states = [Installing { had_data: false }, Installing { had_data: true }, Changing];
     let busy = Removal::all(&states, &causes[..3]);
     check_all(run, &DESTROYING, &[[idle, busy].concat(), Removal::all(&[Leader], &causes)])?;
+    let interrupted = Removal::all(&[Uninitialized], &causes).into_iter().map(Interrupted);
+    check_all(run, &INTERRUPTING, &[interrupted.collect()])?;
     let removals = Removal::all(&[Follower, Uninitialized], &causes);
     let group = |rounds| removals.iter().map(|&removal| Overtaken { removal, rounds }).collect();
     check_all(run, &OVERTAKING, &[0, 1, 2, 8].map(group))

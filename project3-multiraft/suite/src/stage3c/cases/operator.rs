@@ -50,6 +50,9 @@ impl Case for Progress {
         let mut lines = vec![format!("the case: a plan from conf_ver 5: {}", steps.join(", "))];
         lines.extend(self.earlier.iter().map(|shape| format!("a call for r8 at {}", show(shape))));
         lines.extend(self.foreign.map(|step| format!("someone else's change: {}", named(step))));
+        if self.region.version > eight().version {
+            lines.push("the region has been split since the last call".into());
+        }
         lines.push(format!("{} ms have passed, and the timeout is {TIMEOUT} ms", self.age));
         lines.push(format!("the last call, for r8 at {}", show(&self.region)));
         lines
@@ -124,7 +127,8 @@ const ADVANCING: [Check<Progress>; 6] = [
     ),
     Check::new(
         HOLE,
-        "The plan's own changes never cancel it, even while its new peer is catching up.",
+        "The plan's own changes never cancel it, even while its new peer is catching up. Neither \
+         does a split.",
         |(case, answer)| {
             (!case.is_cancelled()).then_some(answer.next != Err(OperatorStatus::Cancel))
         },
@@ -177,6 +181,7 @@ fn plan_under_way(choices: &mut Choices) -> Progress {
         Some(Step::Remove(2)),
     ]);
     let has_slow_snapshot = choices.pick(&[false, true]);
+    let has_split = choices.pick(&[false, true]);
 
     let mut region = eight().led_from(1);
     if steps[0] == PROMOTE {
@@ -197,6 +202,10 @@ fn plan_under_way(choices: &mut Choices) -> Progress {
     if let Some(store) = elected.filter(|&store| region.votes_on(store)) {
         region.leader = store;
     }
+    if has_split {
+        region.end = b"d".to_vec();
+        region.version += 1;
+    }
     region.set_health(2, old_health);
     region.set_health(4, new_health);
     // An operator that has seen its last step has ended. And a change that it has ordered looks like
@@ -206,12 +215,12 @@ fn plan_under_way(choices: &mut Choices) -> Progress {
     Progress { steps, earlier, at, region, foreign, age }
 }
 
-// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up, since 0.1.19
+// graded: 3C after 3C.operator, chapter-3c.md#when-to-give-up, since 0.1.20
 /// An operator keeps the contract of `advance` in every small case.
 ///
 /// The test goes through ten plans at each of their steps, before, at and after the timeout.
-/// Meanwhile a peer falls behind, another leader is elected, or someone else changes the peers.
-/// One operator gets all reports of a case.
+/// Meanwhile a peer falls behind, another leader is elected, the region is split, or someone else
+/// changes the peers. One operator gets all reports of a case.
 ///
 /// Hint: the failure names the sentence. Count the changes of `conf_ver` that the plan explains.
 fn every_small_operator_keeps_the_contract(run: &mut World) -> Outcome {

@@ -32,8 +32,8 @@ fn is_aborted(client: &mut ClientUnderTest, why: &str) -> Verdict {
     }
 }
 
-/// Passes if `sent` rolls back exactly these keys of the transaction, once each, and contains
-/// nothing else.
+/// Passes if `sent` rolls back exactly these keys of the transaction, and contains nothing else. A
+/// rollback may be repeated.
 fn all_rolled_back(sent: &[Sent], start: u64, wanted: &[&[u8]]) -> Verdict {
     let mut keys = Vec::new();
     for part in sent {
@@ -45,12 +45,13 @@ fn all_rolled_back(sent: &[Sent], start: u64, wanted: &[&[u8]]) -> Verdict {
         }
     }
     keys.sort();
+    keys.dedup();
     if keys == wanted {
         return Ok(());
     }
     Err(wrong(
         "the transaction has failed, so all keys that it may have locked are rolled back",
-        format!("KvBatchRollback of {}, once each", show_keys(wanted)),
+        format!("KvBatchRollback of {}", show_keys(wanted)),
         show(sent),
     ))
 }

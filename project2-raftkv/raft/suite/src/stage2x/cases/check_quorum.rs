@@ -170,10 +170,6 @@ fn of_voters() -> Vec<Case> {
     let mut cases = Vec::new();
     for start in starts {
         for ticks in [0, ELECTION_TICK - 1, ELECTION_TICK] {
-            // The end of a learner's promise depends on `2AA.tick`, whose own stage tests that.
-            if ticks == ELECTION_TICK && start.setup.image.conf.learners.contains(&1) {
-                continue;
-            }
             let later = start.then((0..ticks).map(|_| Step::Ticks));
             cases.extend(requests(TERM).into_iter().map(|it| later.then([it.clone(), it])));
         }
@@ -181,7 +177,7 @@ fn of_voters() -> Vec<Case> {
     cases
 }
 
-// graded: 2X after 2X.check_quorum, chapter-2x.md#checkquorum, since 0.1.19
+// graded: 2X after 2X.check_quorum, chapter-2x.md#checkquorum, since 0.1.20
 /// CheckQuorum keeps its contracts, in every small case.
 ///
 /// Leaders of one to five voters hear from each set of members. Nodes of each role get each kind of

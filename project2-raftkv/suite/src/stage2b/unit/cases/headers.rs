@@ -8,7 +8,7 @@ use crate::harness::unit::bench::{Bench, REGION, Tester};
 use crate::harness::unit::messages::{
     header, heartbeat, kind, read, region_error, vote, vote_request,
 };
-use crate::harness::unit::protocol::{ClientAnswer, Header, Input, Parts, Refused};
+use crate::harness::unit::protocol::{ClientAnswer, Header, Input, Parts, Refused, TAIL_KEY};
 
 holes::graded_tests!(Parts);
 
@@ -186,8 +186,9 @@ fn every_small_header_is_checked(run: &mut Tester<'_>) -> Outcome {
 struct Proposed {
     /// The refusals that apply. The contract gives them no order.
     applies: Vec<&'static str>,
-    /// True if the header names the tail. That is always empty, so it may refuse any key.
-    is_for_tail: bool,
+    /// True if the write puts a key, and its header names the tail. That is always empty, so it may
+    /// refuse any key. But it must accept a range, because each range without an end reaches it.
+    puts_in_tail: bool,
     refused: Option<Refused>,
     /// The last index before and after the call.
     last: [u64; 2],
@@ -216,7 +217,7 @@ const WRITE_CHECKS: [Check<Proposed>; 4] = [
          node refuses the proposal.",
         |call| {
             Some(match &call.refused {
-                Some(refused) if call.is_for_tail && kind(refused) == "KeyNotInRegion" => true,
+                Some(refused) if call.puts_in_tail && kind(refused) == "KeyNotInRegion" => true,
                 Some(refused) => call.applies.contains(&kind(refused)),
                 None => call.applies.is_empty(),
             })
@@ -248,9 +249,10 @@ enum Backlog {
 
 const DEADLINE: u64 = 10;
 
-/// Returns a write that sets one key in each of these regions.
+/// Returns a write that sets one key in each of these regions. Without any, it deletes a range of the
+/// tail, which both regions accept.
 fn write(number: u32, header: Header, regions: &[u64], deadline: u64) -> Input {
-    let key = |region| if region == TAIL { vec![0xff; 10] } else { b"k".to_vec() };
+    let key = |region| if region == TAIL { TAIL_KEY.to_vec() } else { b"k".to_vec() };
     let puts = regions.iter().map(|&region| (key(region), b"v".to_vec().into())).collect();
     Input::Propose { number, header, puts, deadline }
 }
@@ -291,15 +293,15 @@ fn propose(
         let end = "then:     n2 deposes the peer, and the write's deadline passes".into();
         bench.describe_case([story, vec![end]].concat());
     }
-    let is_for_tail = named.region == TAIL;
-    Ok(Proposed { applies, is_for_tail, refused, last: [before, after.last], is_answered })
+    let puts_in_tail = named.region == TAIL && !regions.is_empty();
+    Ok(Proposed { applies, puts_in_tail, refused, last: [before, after.last], is_answered })
 }
 
-// graded: 2B after 2B.propose, chapter-2b.md#proposals, since 0.1.18
+// graded: 2B after 2B.propose, chapter-2b.md#proposals, since 0.1.20
 /// A proposal keeps its contract, in every small case.
 ///
-/// The test combines headers with keys inside and outside their region. It asks peers that lead or
-/// do not, and whose node has room or has none.
+/// The test combines headers with keys inside and outside their region, and with a range of the tail.
+/// It asks peers that lead or do not, and whose node has room or has none.
 ///
 /// Hint: every write goes through all checks, and only the last step changes the log.
 fn every_small_write_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
@@ -317,7 +319,7 @@ fn every_small_write_keeps_the_contract(run: &mut Tester<'_>) -> Outcome {
             Header { peer: Some((4, 1)), ..right },
         ]);
     }
-    let keys: [&[u64]; 4] = [&[REGION], &[TAIL], &[REGION, TAIL], &[REGION, REGION]];
+    let keys: [&[u64]; 5] = [&[REGION], &[TAIL], &[REGION, TAIL], &[REGION, REGION], &[]];
     for members in [3, 1] {
         let mut bench = Bench::region(run, members)?;
         // The other roles differ only in their refusal from `check`.

@@ -24,10 +24,11 @@ fn of(history: &History, function: Function) -> Option<&History> {
 /// Returns whether exactly the promises of durable Readys have left, in their order.
 fn keeps_promises(history: &History) -> bool {
     let released: Vec<_> = history.released.iter().flatten().collect();
+    let mut owed = history.promises.iter().filter(|promise| !promise.is_optional);
     released.len() == history.released.len()
         && released.iter().all(|promise| promise.needs <= history.done)
         && released.is_sorted_by_key(|promise| promise.ready)
-        && history.promises.iter().all(|owed| owed.ready.is_none() || owed.due > history.done)
+        && owed.all(|promise| promise.ready.is_none() || promise.due > history.done)
 }
 
 /// Returns the index up to which the disk has the log of the last Ready.
