@@ -77,14 +77,8 @@ pub fn climb(
     stages.retain(|stage| {
         !(grader::model::track::is_on(workspace) && grader::model::track::replaces(&stage.id))
     });
-    let mut files = tree::read_course(&workspace.root)?;
     let folders = workspace.student_folders(course)?;
-    for folder in folders.values() {
-        cut_package(&mut files, folder, Cut::Gate, &|_| true)?;
-    }
-    leave_out_authors_parts(&mut files)?;
-    let gated: Vec<&str> = folders.values().map(String::as_str).collect();
-    let copy = workspace.linked_copy("ladder", files, &gated)?;
+    let copy = gated_copy(workspace, course)?;
     let built = cargo_build::build(&copy, &wanted(&stages, false), options.colours, progress)?;
     let mut runner = runner(course, options)?;
     runner.give_up = false;
@@ -109,6 +103,21 @@ pub fn climb(
         }
     }
     Ok(climbed)
+}
+
+/// The environment variable with the holes whose gates are closed, separated by commas.
+pub(crate) const CUT: &str = "TINYKV_CUT";
+
+/// Makes the copy of the reference in which each hole has a gate.
+pub(crate) fn gated_copy(workspace: &Workspace, course: &Course) -> Result<Workspace> {
+    let mut files = tree::read_course(&workspace.root)?;
+    let folders = workspace.student_folders(course)?;
+    for folder in folders.values() {
+        cut_package(&mut files, folder, Cut::Gate, &|_| true)?;
+    }
+    leave_out_authors_parts(&mut files)?;
+    let gated: Vec<&str> = folders.values().map(String::as_str).collect();
+    workspace.linked_copy("ladder", files, &gated)
 }
 
 struct Climber<'a> {
@@ -208,7 +217,7 @@ impl<'a> Climber<'a> {
         some.truncate(SEEDS);
         let mut job = self.programs.job(&test.name, some);
         job.brief = true;
-        job.env.push(("TINYKV_CUT".into(), cut.join(",")));
+        job.env.push((CUT.into(), cut.join(",")));
         job.env.push(("TINYKV_REACHED".into(), record.display().to_string()));
         job
     }

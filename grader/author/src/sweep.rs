@@ -5,6 +5,9 @@
 //! sources of a package change, its tests start over. A failing seed is recorded, with the command
 //! that replays it, and the sweep continues with the next seed.
 //!
+//! In the reference, a stage runs with the holes of all later stages empty, because that is what a
+//! student has. The gates of the [ladder](crate::ladder) empty them. A starter runs as it is.
+//!
 //! An edit during the sweep stops it. Another terminal may have built the new code, so it is no
 //! longer known which program the seeds run.
 
@@ -19,10 +22,13 @@ use grader::grading::report::progress::Progress;
 use grader::grading::run::Job;
 use grader::grading::verdict::{Outcome, Status};
 use grader::model::course::{Course, Stage};
+use grader::model::holes::Holes;
 use grader::model::tree;
 use grader::model::workspace::Workspace;
 use grader::student::list::count;
 use serde::{Deserialize, Serialize};
+
+use crate::ladder::{CUT, gated_copy};
 
 /// The number of seeds that one process runs before the progress is saved.
 const BATCH: u64 = 20;
@@ -71,8 +77,11 @@ pub fn sweep(
     for package in course.packages() {
         fingerprints.insert(package, fingerprint_now(package)?);
     }
+    let is_starter = Holes::find(workspace, course)?.is_starter();
+    let gated = (!is_starter).then(|| gated_copy(workspace, course)).transpose()?;
+    let swept_tree = gated.as_ref().unwrap_or(workspace);
     let built =
-        cargo_build::build(workspace, &wanted(&stages, options.judge), options.colours, progress)?;
+        cargo_build::build(swept_tree, &wanted(&stages, options.judge), options.colours, progress)?;
     let mut runner = runner(course, options)?;
     (runner.jobs, runner.give_up) = (options.jobs.unwrap_or(JOBS), false);
     runner.limits.backstop_seconds *= BATCH;
@@ -84,7 +93,7 @@ pub fn sweep(
 
     let folders = workspace.student_folders(course)?;
     for stage in stages {
-        let folder = workspace.root.join(&folders[&stage.package]);
+        let folder = swept_tree.root.join(&folders[&stage.package]);
         let programs =
             Programs::of(stage, &folder, &built, options.judge).map_err(anyhow::Error::msg)?;
         let fingerprint = fingerprints[&*stage.package];
@@ -94,8 +103,9 @@ pub fn sweep(
                 *known = Seeds { fingerprint, ..Seeds::default() };
             }
         }
+        let cut = later_holes(course, stage).join(",");
         loop {
-            let jobs = batch(stage, &programs, &swept, seeds);
+            let jobs = batch(stage, &programs, &cut, &swept, seeds);
             if jobs.is_empty() {
                 break;
             }
@@ -117,14 +127,22 @@ pub fn sweep(
     Ok(swept)
 }
 
-/// Returns a job with the next seeds for each unfinished test of a stage.
-fn batch(stage: &Stage, programs: &Programs, swept: &Swept, seeds: u64) -> Vec<Job> {
+/// Returns the holes of the stages after this one.
+fn later_holes<'a>(course: &'a Course, stage: &Stage) -> Vec<&'a str> {
+    let later = course.stages.iter().skip_while(|other| other.id != stage.id).skip(1);
+    later.flat_map(|other| &other.holes).map(|hole| hole.id.as_str()).collect()
+}
+
+/// Returns a job with the next seeds for each unfinished test of a stage, without the holes in `cut`.
+fn batch(stage: &Stage, programs: &Programs, cut: &str, swept: &Swept, seeds: u64) -> Vec<Job> {
     let next = |name: &str| swept.tests.get(name).map_or(0, |seeds| seeds.done) + 1;
     let tests = stage.tests.iter().map(|test| (&test.name, next(&test.name)));
     let open = tests.filter(|(_, first)| *first <= seeds);
     open.map(|(name, first)| {
         let last = seeds.min(first + BATCH - 1);
-        Job { brief: true, ..programs.job(name, (first..=last).collect()) }
+        let mut job = Job { brief: true, ..programs.job(name, (first..=last).collect()) };
+        job.env.push((CUT.into(), cut.into()));
+        job
     })
     .collect()
 }
@@ -140,7 +158,8 @@ impl Seeds {
             _ => outcome.seed.unwrap_or(self.done + 1),
         };
         if outcome.status != Status::Pass {
-            self.failed.push((self.done, outcome.broke));
+            let needs = |hole| format!("it needs hole {hole}, and fails only while that is empty");
+            self.failed.push((self.done, outcome.hole.map_or(outcome.broke, needs)));
         }
     }
 }

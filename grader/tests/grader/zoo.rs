@@ -111,9 +111,18 @@ fn a_sweep_goes_on_where_it_stopped_and_names_seeds_that_fail() {
 }
 
 #[test]
+fn a_sweep_empties_the_holes_of_later_stages() {
+    let course = Course::toy("sweep-later-hole");
+    course.replace(LIB, GET, &format!("let _ = self.scan();\n{GET}"));
+    course.grade(&["1"]).ends(0);
+    course.grade(&["sweep", "1", "--seeds", "1"]).ends(1).says("it needs hole 2.scan");
+    course.grade(&["sweep", "2", "--seeds", "1"]).ends(0);
+}
+
+#[test]
 fn a_sweep_saves_no_seeds_after_an_edit() {
     let course = Course::toy("sweep-edit");
-    course.inject(LIB, "Store::put", "std::fs::write(\"kv/src/new.rs\", \"\").unwrap();");
+    course.replace(LIB, GET, &format!("std::fs::write(\"kv/src/new.rs\", \"\").unwrap();\n{GET}"));
     course.grade(&["sweep", "--seeds", "3"]).ends(2).complains("changed during the sweep");
     assert!(!course.root.join("target/grade/sweep.json").exists());
     course.grade(&["sweep", "--seeds", "3"]).ends(0).says("4 tests, 12 runs");

@@ -6,6 +6,7 @@
 
 use super::protocol::{Channel, Micros, NodeId};
 use crate::history::{Op, OpResult};
+use crate::monitors::Monitors;
 use crate::trace::Event;
 
 /// The meaning of a response for a client.
@@ -88,6 +89,13 @@ pub trait Dialect {
     fn message(&mut self, from: NodeId, to: NodeId, channel: Channel, bytes: &[u8]) -> MessageInfo {
         let _ = (from, to, bytes);
         MessageInfo { kind: channel.to_string(), ..MessageInfo::default() }
+    }
+
+    /// Returns true if the network loses this message at its arrival at the store `to`. A network may
+    /// lose any message, so a suite can use this to keep the stores out of a state.
+    fn is_lost(&self, to: NodeId, channel: Channel, bytes: &[u8], monitors: &Monitors) -> bool {
+        let _ = (to, channel, bytes, monitors);
+        false
     }
 
     /// Adds details for a recorded trace: a better text in `info`, and events that the message

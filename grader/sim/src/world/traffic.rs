@@ -170,6 +170,10 @@ impl World<'_, '_> {
             self.undelivered(from, to, channel);
             return Ok(());
         }
+        if self.dialect.is_lost(to, channel, &bytes, &self.monitors) {
+            self.dropped(id, "loss");
+            return Ok(());
+        }
         let latest = self.arrived.entry((from, to, channel)).or_default();
         if *latest > order {
             self.coverage.hit(coverage::REORDERED);

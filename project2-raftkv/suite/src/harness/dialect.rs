@@ -10,8 +10,9 @@ use proto::kvrpcpb::{
 use proto::metapb::{Peer, RegionEpoch};
 use proto::raft_serverpb::{RaftMessage, SnapshotChunk};
 use sim::cluster::dialect::{Ack, Answer, Dialect, MessageInfo, Vote};
-use sim::cluster::protocol::{Channel, NodeId};
+use sim::cluster::protocol::{Channel, NodeId, RegionView, Role};
 use sim::history::{Op, OpResult};
+use sim::monitors::Monitors;
 
 /// The raw API on region 1.
 pub struct RawDialect;
@@ -19,6 +20,44 @@ pub struct RawDialect;
 /// Returns the dialect in the form that a scenario needs.
 pub fn dialect() -> Box<dyn Dialect> {
     Box::new(RawDialect)
+}
+
+/// The raw API for stores that cannot send snapshots yet, as in stage 2B.
+///
+/// A node answers an append of an old term with an acceptance of index 0. If the sender leads that
+/// node's term by then, it goes on at entry 1. But a region's log starts later, so that would take a
+/// snapshot. The network loses such an acceptance.
+struct WithoutSnapshots;
+
+/// Returns the dialect of stage 2B.
+pub(crate) fn without_snapshots() -> Box<dyn Dialect> {
+    Box::new(WithoutSnapshots)
+}
+
+impl Dialect for WithoutSnapshots {
+    fn request(&mut self, client: u64, op: &Op, to: NodeId) -> (String, Vec<u8>) {
+        RawDialect.request(client, op, to)
+    }
+
+    fn answer(&mut self, client: u64, op: &Op, from: NodeId, response: &[u8]) -> Answer {
+        RawDialect.answer(client, op, from, response)
+    }
+
+    fn message(&mut self, from: NodeId, to: NodeId, channel: Channel, bytes: &[u8]) -> MessageInfo {
+        RawDialect.message(from, to, channel, bytes)
+    }
+
+    fn is_lost(&self, to: NodeId, _: Channel, bytes: &[u8], monitors: &Monitors) -> bool {
+        let Ok(RaftMessage { message: Some(message), .. }) = RaftMessage::decode(bytes) else {
+            return false;
+        };
+        let accepts_nothing = message.msg_type() == MessageType::MsgAppendResponse
+            && !message.reject
+            && message.index == 0;
+        // A candidate counts, because the deciding vote may wait in front of this message.
+        let may_lead = |view: &RegionView| view.term == message.term && view.role != Role::Follower;
+        accepts_nothing && monitors.views().any(|(node, view)| node == to && may_lead(view))
+    }
 }
 
 /// Returns the context of a request to the peer on this store, as a client with a current region

@@ -12,7 +12,7 @@ use sim::world::World;
 
 use super::{expect, world};
 use crate::harness::config::StoreConfig;
-use crate::harness::dialect::dialect;
+use crate::harness::dialect::without_snapshots;
 
 holes::graded_tests!(Cluster);
 
@@ -33,7 +33,10 @@ fn a_group_of_one_serves(run: &mut Run<'_, Cluster>) -> Outcome {
 // graded: 2B after 2B.round, seeds 2, chapter-2b.md#rounds
 /// Reads through the leader see all acknowledged writes, and all stores end with the same data.
 fn three_stores_serve(run: &mut Run<'_, Cluster>) -> Outcome {
-    Scenario::new(StoreConfig::new(3).setup(), dialect).clients(3, 20).length(3 * SECOND).run(run)
+    Scenario::new(StoreConfig::new(3).setup(), without_snapshots)
+        .clients(3, 20)
+        .length(3 * SECOND)
+        .run(run)
 }
 
 // graded: 2B after 2B.round, seeds 2, chapter-2b.md#crashes
@@ -65,7 +68,7 @@ fn acknowledged_writes_survive_a_power_cut_on_all_stores(run: &mut Run<'_, Clust
 ///
 /// Writes that were refused must not take effect, either.
 fn a_power_cut_at_any_point_loses_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
-    Scenario::new(StoreConfig::new(3).setup(), dialect)
+    Scenario::new(StoreConfig::new(3).setup(), without_snapshots)
         .clients(2, 6)
         .length(2 * SECOND)
         .sweep(run, 6)
@@ -76,7 +79,7 @@ fn a_power_cut_at_any_point_loses_nothing(run: &mut Run<'_, Cluster>) -> Outcome
 ///
 /// No other store has a copy.
 fn a_power_cut_at_any_point_of_a_lone_store_loses_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
-    Scenario::new(StoreConfig::new(1).setup(), dialect)
+    Scenario::new(StoreConfig::new(1).setup(), without_snapshots)
         .clients(2, 6)
         .length(2 * SECOND)
         .sweep(run, 6)
@@ -120,7 +123,7 @@ fn a_replaced_long_tail_is_gone_after_a_crash(run: &mut Run<'_, Cluster>) -> Out
 // graded: 2B after 2B.round, seeds 4, chapter-2b.md#crashes
 /// No acknowledged write is lost when stores crash and restart with the synced data.
 fn crashes_lose_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
-    Scenario::new(StoreConfig::new(3).setup(), dialect)
+    Scenario::new(StoreConfig::new(3).setup(), without_snapshots)
         .clients(3, 25)
         .chaos(Chaos::CRASHES)
         .length(10 * SECOND)
@@ -131,7 +134,7 @@ fn crashes_lose_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
 /// Stores stay correct when messages are lost, duplicated or late, or when links are cut in one or
 /// both directions.
 fn stores_stay_correct_over_an_unreliable_network(run: &mut Run<'_, Cluster>) -> Outcome {
-    Scenario::new(StoreConfig::new(3).setup(), dialect)
+    Scenario::new(StoreConfig::new(3).setup(), without_snapshots)
         .clients(3, 25)
         .chaos(Chaos::NETWORK)
         .length(10 * SECOND)
@@ -143,7 +146,7 @@ fn stores_stay_correct_over_an_unreliable_network(run: &mut Run<'_, Cluster>) ->
 ///
 /// There are crashes, partitions, message storms, slow and failing disks, and pauses.
 fn everything_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
-    Scenario::new(StoreConfig::new(5).setup(), dialect)
+    Scenario::new(StoreConfig::new(5).setup(), without_snapshots)
         .clients(4, 30)
         .mix(Mix { scans: 2, ..Mix::KV })
         .chaos(Chaos::ALL)
@@ -155,7 +158,7 @@ fn everything_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
 /// The same seed gives the same run: a store uses only the clock and the random numbers that it is
 /// given.
 fn the_same_seed_gives_the_same_run(run: &mut Run<'_, Cluster>) -> Outcome {
-    Scenario::new(StoreConfig::new(3).setup(), dialect)
+    Scenario::new(StoreConfig::new(3).setup(), without_snapshots)
         .clients(2, 10)
         .chaos(Chaos::CRASHES)
         .length(5 * SECOND)
@@ -167,7 +170,7 @@ fn the_same_seed_gives_the_same_run(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// Hint: the round may already have work from earlier events and Readys.
 fn many_events_in_one_round_lose_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
-    Scenario::new(StoreConfig::new(3).setup(), dialect)
+    Scenario::new(StoreConfig::new(3).setup(), without_snapshots)
         .gather_events(40 * MS)
         .clients(5, 25)
         .chaos(Chaos::ALL)

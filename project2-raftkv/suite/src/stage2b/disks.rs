@@ -12,7 +12,7 @@ use sim::scenario::Scenario;
 
 use super::{expect, world};
 use crate::harness::config::StoreConfig;
-use crate::harness::dialect::{dialect, show_end};
+use crate::harness::dialect::{show_end, without_snapshots};
 
 holes::graded_tests!(Cluster);
 
@@ -114,7 +114,7 @@ fn a_store_whose_disk_fails_stops_and_says_so(run: &mut Run<'_, Cluster>) -> Out
 /// No acknowledged write is lost when disks fail and stores crash, while clients continue.
 fn failing_disks_lose_nothing(run: &mut Run<'_, Cluster>) -> Outcome {
     let chaos = Chaos { disk_errors: 2, crashes: 1, ..Chaos::NONE };
-    Scenario::new(StoreConfig::new(3).setup(), dialect)
+    Scenario::new(StoreConfig::new(3).setup(), without_snapshots)
         .clients(3, 25)
         .chaos(chaos)
         .length(10 * SECOND)

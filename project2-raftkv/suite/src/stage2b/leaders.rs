@@ -13,7 +13,7 @@ use sim::world::{CallEnd, World};
 
 use super::{expect, world};
 use crate::harness::config::StoreConfig;
-use crate::harness::dialect::{dialect, show_end};
+use crate::harness::dialect::{show_end, without_snapshots};
 
 holes::graded_tests!(Cluster);
 
@@ -37,7 +37,7 @@ fn next_leader(world: &mut World<'_, '_>, old: u64) -> Outcome<u64> {
 // graded: 2B after 2B.round, seeds 2, chapter-2b.md#rounds
 /// Without faults, five stores serve ten clients at once, and every write succeeds.
 fn many_clients_are_served_at_once(run: &mut Run<'_, Cluster>) -> Outcome {
-    Scenario::new(StoreConfig::new(5).setup(), dialect)
+    Scenario::new(StoreConfig::new(5).setup(), without_snapshots)
         .clients(10, 10)
         .mix(Mix { keys: 4, ..Mix::KV })
         .length(2 * SECOND)
@@ -198,7 +198,7 @@ fn a_leader_that_cannot_receive_serves_no_requests(run: &mut Run<'_, Cluster>) -
 // graded: 2B after 2B.round, seeds 3, chapter-2b.md#leaders-come-and-go
 /// Stores stay correct when the network is partitioned again and again, while clients continue.
 fn partitions_come_and_go(run: &mut Run<'_, Cluster>) -> Outcome {
-    Scenario::new(StoreConfig::new(5).setup(), dialect)
+    Scenario::new(StoreConfig::new(5).setup(), without_snapshots)
         .clients(3, 25)
         .chaos(Chaos { partitions: 1, every: SECOND, lasts: 2 * SECOND, ..Chaos::NONE })
         .length(10 * SECOND)
@@ -208,7 +208,7 @@ fn partitions_come_and_go(run: &mut Run<'_, Cluster>) -> Outcome {
 // graded: 2B after 2B.round, seeds 3, chapter-2b.md#leaders-come-and-go
 /// Stores stay correct when links fail in only one direction.
 fn links_fail_in_one_direction(run: &mut Run<'_, Cluster>) -> Outcome {
-    Scenario::new(StoreConfig::new(3).setup(), dialect)
+    Scenario::new(StoreConfig::new(3).setup(), without_snapshots)
         .clients(3, 25)
         .chaos(Chaos { one_way: 1, every: SECOND, lasts: 2 * SECOND, ..Chaos::NONE })
         .length(10 * SECOND)
@@ -221,7 +221,7 @@ fn links_fail_in_one_direction(run: &mut Run<'_, Cluster>) -> Outcome {
 /// Messages are also lost and late. At the end, the power of all stores fails at once.
 fn partitions_and_crashes_together(run: &mut Run<'_, Cluster>) -> Outcome {
     let chaos = Chaos { partitions: 2, crashes: 2, crash_points: 2, storms: 1, ..Chaos::NONE };
-    Scenario::new(StoreConfig::new(5).setup(), dialect)
+    Scenario::new(StoreConfig::new(5).setup(), without_snapshots)
         .clients(3, 25)
         .chaos(chaos)
         .length(10 * SECOND)
@@ -264,5 +264,5 @@ fn leaders_change_while_writes_wait(run: &mut Run<'_, Cluster>) -> Outcome {
             plan.ops.push(PlannedOp { client, think, op: mix.draw(&mut run.rng, client, 0) });
         }
     }
-    Scenario::new(StoreConfig::new(3).setup(), dialect).run_plan(run, &plan)
+    Scenario::new(StoreConfig::new(3).setup(), without_snapshots).run_plan(run, &plan)
 }

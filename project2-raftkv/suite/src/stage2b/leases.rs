@@ -16,7 +16,7 @@ use sim::world::World;
 
 use super::expect;
 use crate::harness::config::StoreConfig;
-use crate::harness::dialect::dialect;
+use crate::harness::dialect::without_snapshots;
 
 pub(super) fn tests() -> Vec<Test<Cluster>> {
     sim::tests!("leases.rs":
@@ -36,7 +36,7 @@ fn leased() -> Setup {
 ///
 /// Stores also pause and crash, and links are cut.
 fn leases_hold_with_clock_drift_and_paused_stores(run: &mut Run<'_, Cluster>) -> Outcome {
-    Scenario::new(leased(), dialect)
+    Scenario::new(leased(), without_snapshots)
         .clients(4, 40)
         .mix(Mix { gets: 20, keys: 3, ..Mix::KV })
         .chaos(Chaos::ALL)
@@ -52,7 +52,7 @@ fn leases_hold_with_clock_drift_and_paused_stores(run: &mut Run<'_, Cluster>) ->
 ///
 /// Hint: call `set_now` before each request.
 fn a_paused_leader_does_not_trust_its_lease(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut world = World::new(run, leased(), dialect())?;
+    let mut world = World::new(run, leased(), without_snapshots())?;
     let old = world.await_leader(5 * SECOND)?;
     expect(&mut world, old, Op::Put(b"a".to_vec(), b"1".to_vec()), &OpResult::Written)?;
     world.run_for(SECOND)?;
@@ -78,7 +78,7 @@ fn a_paused_leader_does_not_trust_its_lease(run: &mut Run<'_, Cluster>) -> Outco
 
 /// While its lease is valid, a leader answers reads without any response from followers.
 fn a_lease_costs_no_message(run: &mut Run<'_, Cluster>) -> Outcome {
-    let mut world = World::new(run, leased(), dialect())?;
+    let mut world = World::new(run, leased(), without_snapshots())?;
     let leader = world.await_leader(5 * SECOND)?;
     expect(&mut world, leader, Op::Put(b"a".to_vec(), b"1".to_vec()), &OpResult::Written)?;
     world.run_for(SECOND)?;

@@ -14,7 +14,7 @@ use sim::history::{Op, OpResult};
 use sim::world::World;
 
 use crate::harness::config::StoreConfig;
-use crate::harness::dialect::{dialect, show_end};
+use crate::harness::dialect::{show_end, without_snapshots};
 
 /// Returns the tests, in course order.
 pub fn tests() -> Vec<Test<Cluster>> {
@@ -28,7 +28,7 @@ pub fn extra_tests() -> Vec<Test<Cluster>> {
 
 /// Creates a world with this number of stores.
 fn world<'w, 'a>(run: &'w mut Run<'a, Cluster>, count: u64) -> Outcome<World<'w, 'a>> {
-    World::new(run, StoreConfig::new(count).setup(), dialect())
+    World::new(run, StoreConfig::new(count).setup(), without_snapshots())
 }
 
 /// Sends a request without any fault in the world, and checks its answer.
