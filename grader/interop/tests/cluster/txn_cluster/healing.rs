@@ -11,7 +11,8 @@ use interop::pd::{self, Leader};
 use interop::process::Signal;
 use interop::wait::until;
 use proto::kvrpcpb::{
-    Context, GetRequest, Mutation, PrewriteRequest, PrewriteResponse, ScanLockRequest, ScanRequest,
+    Context, GetRequest, Mutation, Op, PrewriteRequest, PrewriteResponse, ScanLockRequest,
+    ScanRequest,
 };
 use proto::metapb::Region;
 use proto::pdpb::GetGcSafePointRequest;
@@ -156,8 +157,11 @@ pub async fn expect_nothing_left(cluster: &Cluster) {
             let context = Some(Context { region_id, region_epoch, ..Default::default() });
             let scan = ScanLockRequest { context, max_version: present, ..Default::default() };
             // A follower answers with a region error, unless a memory lock is in the way.
-            let found = store.kv_scan_lock(scan).await.expect("the store runs").into_inner();
+            let mut found = store.kv_scan_lock(scan).await.expect("the store runs").into_inner();
             assert_eq!(found.error, None, "a memory lock on store {id}");
+            // The official client goes on retrying for a transfer that was given up, so it may take a
+            // pessimistic lock behind the collector's search. Any earlier one has held that back.
+            found.locks.retain(|lock| lock.lock_type() != Op::PessimisticLock);
             assert_eq!(found.locks, [], "the locks of region {region_id} on store {id}");
         }
         until_right(&format!("the gauges of store {id} at 0"), async || {
