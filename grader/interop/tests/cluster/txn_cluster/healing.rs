@@ -156,13 +156,20 @@ pub async fn expect_nothing_left(cluster: &Cluster) {
             let (region_id, region_epoch) = (region.id, region.region_epoch);
             let context = Some(Context { region_id, region_epoch, ..Default::default() });
             let scan = ScanLockRequest { context, max_version: present, ..Default::default() };
-            // A follower answers with a region error, unless a memory lock is in the way.
-            let mut found = store.kv_scan_lock(scan).await.expect("the store runs").into_inner();
-            assert_eq!(found.error, None, "a memory lock on store {id}");
-            // The official client goes on retrying for a transfer that was given up, so it may take a
-            // pessimistic lock behind the collector's search. Any earlier one has held that back.
-            found.locks.retain(|lock| lock.lock_type() != Op::PessimisticLock);
-            assert_eq!(found.locks, [], "the locks of region {region_id} on store {id}");
+            until_right(&format!("no lock in region {region_id} on store {id}"), async || {
+                // A follower answers with a region error, unless a memory lock is in the way.
+                let found = store.kv_scan_lock(scan.clone()).await.expect("the store runs");
+                let found = found.into_inner();
+                assert_eq!(found.error, None, "a memory lock on store {id}");
+                // The client may still retry for a transfer that was given up, and take a pessimistic
+                // lock behind the collector's search. A later search must remove it.
+                for lock in &found.locks {
+                    assert_eq!(lock.lock_type(), Op::PessimisticLock, "on store {id}: {lock:?}");
+                    ctl(cluster, &["gc", "--life-time", "0"]);
+                }
+                require(found.locks.is_empty(), || format!("{:?}", found.locks))
+            })
+            .await;
         }
         until_right(&format!("the gauges of store {id} at 0"), async || {
             let metrics = cluster.processes().measured(number).ok_or("it does not answer")?;
