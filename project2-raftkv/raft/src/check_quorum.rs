@@ -42,10 +42,13 @@ impl<S: Storage> Raft<S> {
     /// promise.
     ///
     /// The promise lasts while this node knows a leader and has heard from it within the minimum
-    /// election timeout. Only a request for a higher term can be ignored. A request that the leader
-    /// itself asked for has the context [`CAMPAIGN_TRANSFER`] and is never ignored. In a group with
-    /// leases, a node that has just restarted assumes that an earlier promise still holds
+    /// election timeout. Only a request for a higher term can be ignored. In a group with leases, a
+    /// node that has just restarted assumes that an earlier promise still holds
     /// (`may_have_promised`).
+    ///
+    /// # Write now, needed later (also graded)
+    /// - 3A: A request that the leader itself asked for has the context [`CAMPAIGN_TRANSFER`] and
+    ///   is never ignored.
     pub(crate) fn refuses_to_hear(&self, m: &Message) -> bool {
         // BEGIN SOLUTION 2X.check_quorum
         // A request that cannot raise our term deposes no leader, and a candidate that is behind

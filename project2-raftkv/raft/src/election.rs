@@ -56,12 +56,14 @@ impl<S: Storage> Raft<S> {
     /// Handles a tick on a node that is not the leader: counts it, and campaigns when the election
     /// timeout is reached.
     ///
-    /// A voter's timer restarts at each timeout, even if no campaign follows. The campaign is of
-    /// the configured kind, and only `hup` decides whether it is allowed.
+    /// A voter's timer restarts at each timeout, even if no campaign follows. Only `hup` decides
+    /// whether the campaign is allowed.
     ///
-    /// On a node that is not `promotable`, the timer runs on past its timeout. CheckQuorum (stage
-    /// 2X) would take each restart for a message from the leader, and make the node ignore
-    /// candidates that may need its vote.
+    /// # Write now, needed later (also graded)
+    /// - 2X: The campaign is of the configured kind.
+    /// - 2X: On a node that is not `promotable`, the timer runs on past its timeout. CheckQuorum
+    ///   would take each restart for a message from the leader, and make the node ignore candidates
+    ///   that may need its vote.
     pub(crate) fn tick_election(&mut self) -> Result<()> {
         // BEGIN SOLUTION 2AA.tick
         self.election_elapsed += 1;
@@ -80,11 +82,13 @@ impl<S: Storage> Raft<S> {
 
     /// Handles a tick on a leader: sends heartbeats every `heartbeat_tick` ticks.
     ///
-    /// Each timer restarts when it expires. A node that has stepped down sends no heartbeats.
+    /// Each timer restarts when it expires.
     ///
-    /// If `Config::check_quorum` is set, the leader also checks that a quorum still answers it. For
-    /// that, it calls `hears_a_quorum` once every `election_tick` ticks (not randomized), and
-    /// becomes a follower if that returns false. Count those ticks in `election_elapsed`.
+    /// # Write now, needed later (also graded)
+    /// - 2X: If `Config::check_quorum` is set, the leader also checks that a quorum still answers
+    ///   it. For that, it calls `hears_a_quorum` once every `election_tick` ticks (not randomized),
+    ///   and becomes a follower if that returns false. Count those ticks in `election_elapsed`,
+    ///   which is a second timer. A node that has stepped down sends no heartbeats.
     pub(crate) fn tick_leader(&mut self) {
         // BEGIN SOLUTION 2AA.tick
         self.election_elapsed += 1;
@@ -184,10 +188,11 @@ impl<S: Storage> Raft<S> {
 
     /// Becomes a candidate, votes for itself, and asks all other voters.
     ///
-    /// The requests carry `context`. Learners have no vote, so a single voter wins without them.
+    /// The node becomes the leader at once, and sends no requests, if it needs no other vote. That
+    /// is so for a single voter, because learners have no vote.
     ///
-    /// The node becomes the leader at once, and sends no requests, if it needs no other vote. In a
-    /// group of one, the node's own vote is enough.
+    /// # Write now, needed later (also graded)
+    /// - 3A: The requests carry `context`.
     pub(crate) fn ask_for_votes(&mut self, context: Bytes) {
         // BEGIN SOLUTION 2AA.campaign
         self.become_candidate();
@@ -278,11 +283,11 @@ impl<S: Storage> Raft<S> {
 
     /// Handles a voter's answer, in this node's term.
     ///
-    /// Only a `Candidate` counts the answer. A `PreCandidate` uses `votes` for pre-votes, which
-    /// must not be mixed with real votes.
+    /// Only a `Candidate` counts the answer. A candidate that has won becomes the leader. A
+    /// candidate that can no longer win becomes a follower without a leader, in the same term.
     ///
-    /// A candidate that has won becomes the leader. A candidate that can no longer win becomes a
-    /// follower without a leader, in the same term.
+    /// # Write now, needed later (also graded)
+    /// - 2X: A `PreCandidate` uses `votes` for pre-votes, which must not be mixed with real votes.
     pub(crate) fn handle_vote_response(&mut self, m: &Message) {
         // BEGIN SOLUTION 2AA.vote_response
         // Answers keep arriving after the election. A follower would lose it again and forget its

@@ -50,9 +50,12 @@ impl<S: Storage> Raft<S> {
     /// Records a message from the leader of this term. Returns whether this node follows that
     /// leader.
     ///
-    /// A follower stores the leader and restarts its election timer. A `Candidate` or
-    /// `PreCandidate` becomes a follower of that leader. A leader changes nothing and returns
-    /// false, because a term has only one leader.
+    /// A follower stores the leader and restarts its election timer. A `Candidate` becomes a
+    /// follower of that leader. A leader changes nothing and returns false, because a term has only
+    /// one leader.
+    ///
+    /// # Write now, needed later (also graded)
+    /// - 2X: A `PreCandidate` becomes a follower of that leader, too.
     pub(crate) fn follow(&mut self, leader: u64) -> bool {
         // BEGIN SOLUTION 2AA.follow
         match self.role {
@@ -73,9 +76,12 @@ impl<S: Storage> Raft<S> {
 
     /// Answers a heartbeat of this term's leader, which `follow` has already recorded.
     ///
-    /// The answer carries the heartbeat's context. The commit index rises to the heartbeat's, and
-    /// never falls. A disk may have lost acknowledged entries, so the node must ignore
-    /// a commit index beyond the end of this log, but still answer.
+    /// The commit index rises to the heartbeat's, and never falls. A disk may have lost
+    /// acknowledged entries, so the node must ignore a commit index beyond the end of this log, but
+    /// still answer.
+    ///
+    /// # Write now, needed later (also graded)
+    /// - 2AB: The answer carries the heartbeat's context.
     pub(crate) fn handle_heartbeat(&mut self, m: Message) {
         // BEGIN SOLUTION 2AA.follow
         // A leader sends at most the index that we acknowledged. If that is beyond our log, our

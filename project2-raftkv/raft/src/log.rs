@@ -114,8 +114,11 @@ impl<S: Storage> RaftLog<S> {
     }
 
     /// Returns the term of an entry, or `None` if the index is beyond the end or before the last
-    /// compacted entry. Entries that a new leader or a snapshot has replaced are not in this log,
-    /// even while the storage still holds them.
+    /// compacted entry. Entries that a new leader has replaced are not in this log, even while the
+    /// storage still holds them.
+    ///
+    /// # Write now, needed later (also graded)
+    /// - 2CA: The same holds for entries that a snapshot has replaced.
     ///
     /// # Errors
     /// Any error of the storage other than [`StorageError::Compacted`].

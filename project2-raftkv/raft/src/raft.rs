@@ -174,11 +174,15 @@ impl<S: Storage> Raft<S> {
 
     /// Enters `term` and clears all state of an earlier campaign or leadership.
     ///
-    /// The vote is cleared only if the term changes. The leader, both timers, the votes, `opening`,
-    /// `uncommitted_size` and the waiting reads are always cleared. The clock that measures leases
-    /// keeps running. The election timeout is drawn again. Each progress is reset, with a next
-    /// index right after the log's end. This node's own match index is its last durable index,
-    /// `log.persisted`.
+    /// - The vote is cleared only if the term changes.
+    /// - The leader, both timers and the votes are always cleared.
+    /// - The election timeout is drawn again.
+    /// - Each progress is reset, with a next index right after the log's end.
+    ///
+    /// # Write now, needed later (also graded)
+    /// - 2AB: `opening`, `uncommitted_size` and the waiting reads are always cleared.
+    /// - 2AB: This node's own match index is its last durable index, `log.persisted`.
+    /// - 2X: The clock that measures leases keeps running.
     pub(crate) fn reset(&mut self, term: u64) {
         // BEGIN SOLUTION 2AA.become_follower
         // 5.2: one vote per term. A vote given in this term stays valid. If it were cleared, a
@@ -232,11 +236,12 @@ impl<S: Storage> Raft<S> {
 
     /// Becomes the leader of the current term.
     ///
-    /// Clears the campaign's state and sends heartbeats at once. `open_term` (stage 2AB) writes the
-    /// first entry of the term later. For that, a new leader must set `opening`, and
-    /// store the last index of the log in `inherited`.
+    /// Clears the campaign's state and sends heartbeats at once.
     ///
-    /// The election timer restarts, because a leader uses it for CheckQuorum (stage 2X).
+    /// # Write now, needed later (also graded)
+    /// - 2AB: `open_term` writes the first entry of the term later. For that, a new leader must set
+    ///   `opening`, and store the last index of the log in `inherited`.
+    /// - 2X: The election timer restarts, because a leader uses it for CheckQuorum.
     pub(crate) fn become_leader(&mut self) {
         // BEGIN SOLUTION 2AA.become_leader
         debug_assert!(self.role != Role::Follower, "a leader was a candidate before");

@@ -206,14 +206,17 @@ impl<S: Storage> RawNode<S> {
     /// Takes a [`Ready`] with all work that the driver does not have yet, including the appends
     /// that are owed. Ready numbers rise by one.
     ///
-    /// - Each committed and durable entry is handed out once, unless a snapshot covers it.
+    /// - Each committed and durable entry is handed out once.
     ///   `Config::max_committed_size_per_ready` limits those of one Ready.
     /// - `must_sync` is set exactly if the Ready has entries, a snapshot, a new term or a new vote.
     /// - The driver advances the Ready before taking the next one. If it drops the Ready instead,
     ///   only the messages and read states are lost.
     /// - The soft and the hard state are present only if they differ from those of the Ready that
     ///   was advanced last.
-    /// - A snapshot that waits in the log is in each Ready until one of them is advanced.
+    ///
+    /// # Write now, needed later (also graded)
+    /// - 2CA: An entry that a snapshot covers is not handed out.
+    /// - 2CA: A snapshot that waits in the log is in each Ready until one of them is advanced.
     ///
     /// # Errors
     /// The storage failed.

@@ -145,10 +145,14 @@ impl<S: Storage> Raft<S> {
     ///
     /// The read must see every write that was acknowledged before it arrived. So it is answered
     /// only when a quorum has confirmed this leader since then; see the top of this module. A
-    /// single voter needs no other node. With `Config::lease_read`, a valid lease answers at once.
+    /// single voter needs no other node.
     ///
     /// The read index is the commit index at this call. Reads share a round until its heartbeats
-    /// leave the outbox. The answer goes to `from`, also under a lease.
+    /// leave the outbox. The answer goes to `from`.
+    ///
+    /// # Write now, needed later (also graded)
+    /// - 2X: With `Config::lease_read`, a valid lease answers at once. That answer goes to `from`,
+    ///   too.
     ///
     /// # Errors
     /// [`Error::ReadDropped`] until an entry of this leader's term is committed, and if

@@ -61,8 +61,10 @@ impl<S: Storage> Raft<S> {
     ///   empty if the member only needs the commit index.
     /// - It names its base in `index` and `log_term`, and carries the commit index.
     /// - It counts against the member's window, with its size.
-    /// - If the log no longer knows the base, `send_snapshot` serves the member instead.
-    /// - The same holds if the entries are compacted.
+    ///
+    /// # Write now, needed later (also graded)
+    /// - 2CA: If the log no longer knows the base, `send_snapshot` serves the member instead. The
+    ///   same holds if the entries are compacted.
     ///
     /// # Errors
     /// Any other error of the storage.
@@ -155,11 +157,14 @@ impl<S: Storage> Raft<S> {
     /// leader's log.
     ///
     /// - Entries that a quorum now has are committed.
-    /// - A member in `Probe` gets a stream of appends from now on. So does one in `Snapshot`, but
-    ///   only once it has the snapshot's index.
+    /// - A member in `Probe` gets a stream of appends from now on. Any acknowledgement that names
+    ///   `match_index` ends `Probe`, even if that index is not new. One that names less is late,
+    ///   and does not end it.
     /// - The acknowledged appends no longer take room in the window. Later ones still do.
-    /// - Any acknowledgement that names `match_index` ends `Probe`, even if that index is not new.
-    ///   One that names less is late, and does not end it.
+    ///
+    /// # Write now, needed later (also graded)
+    /// - 2CA: A member in `Snapshot` gets a stream of appends, too, but only once it has the
+    ///   snapshot's index.
     fn handle_accepted(&mut self, m: &Message) -> Result<()> {
         // BEGIN SOLUTION 2AB.accepted
         let Some(progress) = self.progress.get_mut(&m.from) else { return Ok(()) };
@@ -320,8 +325,10 @@ impl Progress {
     /// - In `Probe`, the next base is `hint`, but before the refused base, and never before
     ///   `match_index`.
     /// - Late refusals change nothing, or each would start another series of probes. They refuse an
-    ///   acknowledged base in `Replicate`, or an earlier probe in `Probe`. In `Snapshot`, all are
-    ///   late.
+    ///   acknowledged base in `Replicate`, or an earlier probe in `Probe`.
+    ///
+    /// # Write now, needed later (also graded)
+    /// - 2CA: In `Snapshot`, all refusals are late.
     fn maybe_decrease(&mut self, rejected: u64, hint: u64) -> bool {
         // BEGIN SOLUTION 2AB.refused
         match self.state {

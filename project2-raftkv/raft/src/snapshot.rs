@@ -87,13 +87,16 @@ impl<S: Storage> Raft<S> {
     /// whether it has done so.
     ///
     /// - A late snapshot never undoes a committed entry.
-    /// - A snapshot that does not list this node in `voters`, `learners` or `voters_outgoing`
+    /// - A snapshot that does not list this node in the `voters` or `learners` of its `ConfState`
     ///   changes nothing.
     /// - A log that has the snapshot's last entry stays, because later entries may be acknowledged.
     ///   The snapshot then only proves that its entries are committed.
     ///
-    /// The first rule that fits decides. The three lists are in the snapshot's `ConfState`.
-    /// `voters_outgoing` has the old voters during a change of members (project 3).
+    /// The first rule that fits decides.
+    ///
+    /// # Write now, needed later (also graded)
+    /// - 3X: A node in `voters_outgoing` counts as listed, too. That list has the old voters during
+    ///   a change of members.
     pub(crate) fn restore(&mut self, snapshot: Snapshot) -> Result<bool> {
         // BEGIN SOLUTION 2CA.restore
         let (index, term) = place_of(&snapshot);

@@ -82,16 +82,22 @@ impl<S: Storage> Raft<S> {
     /// Applies the term rules. Returns whether to handle the message: only messages of this node's
     /// term are handled, after this node has caught up if it was behind.
     ///
-    /// - `m.term` is 0: a forwarded proposal or read. It comes from a client, has no term, and is
-    ///   handled.
     /// - `m.term` is larger: the node adopts that term. If only the leader of a term can send this
-    ///   kind of message, the node follows the sender as well. Two kinds are about a term that has
-    ///   not begun: a request to pre-vote, and the answer that grants one. They are handled without
-    ///   a change of term or role.
+    ///   kind of message, the node follows the sender as well.
     /// - `m.term` is smaller: the sender is behind. Requests are answered, so that it learns this
     ///   node's term. A heartbeat gets a MsgHeartbeatResponse, and an append or a snapshot gets a
-    ///   MsgAppendResponse; these answers have no context, and index 0. Votes and pre-votes are
-    ///   refused. The other kinds are ignored.
+    ///   MsgAppendResponse; these answers have no context, and index 0. Votes are refused. The
+    ///   other kinds are ignored.
+    ///
+    /// # Write now, needed later (also graded)
+    /// These are exceptions to the two rules above.
+    ///
+    /// - 2AB: `m.term` is 0: a forwarded proposal or read. It comes from a client, has no term, and
+    ///   is handled.
+    /// - 2X: With a larger term, two kinds are about a term that has not begun: a request to
+    ///   pre-vote, and the answer that grants one. They are handled without a change of term or
+    ///   role.
+    /// - 2X: With a smaller term, a request to pre-vote is refused.
     pub(crate) fn meet_term(&mut self, kind: MessageType, m: &Message) -> bool {
         // BEGIN SOLUTION 2AA.meet_term
         use MessageType as T;

@@ -111,9 +111,12 @@ impl<A: AdminExec> Apply<A> {
     ///   result, and the next entries are still applied.
     /// - After a crash, the stored apply state matches the data. It names the last entry as
     ///   applied, and as committed with that entry's term.
-    /// - No result depends on how the log is divided into tasks. So an admin command sees the entry
-    ///   before it as the last applied one.
+    /// - No result depends on how the log is divided into tasks.
     /// - The result has the outcomes and the written bytes of all entries.
+    ///
+    /// # Write now, needed later (also graded)
+    /// - 2CB: Wherever a task begins, an admin command sees the entry before it as the last applied
+    ///   one.
     ///
     /// # Errors
     /// [`Error::Corrupt`] if an entry does not follow the last applied one. This store has then
@@ -155,19 +158,21 @@ impl<A: AdminExec> Apply<A> {
 
     /// Applies one entry as a whole, or refuses it as a whole. A refused entry writes nothing.
     ///
-    /// | entry | meaning |
-    /// |---|---|
-    /// | its type is not `EntryNormal` | a change of members, left to [`AdminExec::conf_change`] |
-    /// | no data | a new leader's first entry, which succeeds and changes nothing |
-    /// | otherwise | a `RaftCmdRequest`, with either an admin command or writes |
+    /// An entry without data is a new leader's first entry, which succeeds and changes nothing. Any
+    /// other has a `RaftCmdRequest`.
+    ///
+    /// The response has the entry's term, and one response for each write, with its type. The bytes
+    /// of the writes are added to `written`.
     ///
     /// A request takes effect only on the region for which it was made, whatever precedes it in the
     /// log. What counts is the region's range, not its id or its members. A request that does not
     /// say for which range it was made fits any.
     ///
-    /// The response has the entry's term, and either the admin command's response or one response
-    /// for each write, with its type. The outcome of an admin command or of a change of members is
-    /// added to `outcomes`, and the bytes of the writes to `written`.
+    /// # Write now, needed later (also graded)
+    /// - 2CB: A request has either an admin command or writes. The response then has the entry's
+    ///   term and the admin command's response. The command's outcome is added to `outcomes`.
+    /// - 3B: An entry whose type is not `EntryNormal` is a change of members, with or without data.
+    ///   It is left to [`AdminExec::conf_change`], and its outcome is added to `outcomes`, too.
     ///
     /// # Errors
     /// [`Refusal::Invalid`] if the data is not a request, and `EpochNotMatch` if it was made for

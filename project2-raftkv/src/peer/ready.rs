@@ -86,9 +86,10 @@ impl<N: RaftNode> Peer<N> {
     /// - Its committed entries are applied to this peer's region, once and in order.
     /// - A read that it confirms is granted as soon as its index is applied, which may be now.
     ///
-    /// With a snapshot, nothing of the Ready is part of the round's write of the log, because the
-    /// snapshot's data must be durable first. `restore` takes care of the snapshot, the entries and
-    /// the hard state. The other promises still hold.
+    /// # Write now, needed later (also graded)
+    /// - 2CB: With a snapshot, nothing of the Ready is part of the round's write of the log,
+    ///   because the snapshot's data must be durable first. `restore` takes care of the snapshot,
+    ///   the entries and the hard state. The other promises still hold.
     ///
     /// # Errors
     /// The storage failed.

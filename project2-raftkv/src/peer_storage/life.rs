@@ -104,13 +104,14 @@ pub fn create_from_split(
 ///
 /// - The peer has its durable entries, term and vote. Either file may have the newer commit index,
 ///   and that one counts (R2).
-/// - An installed snapshot is never lost. It leaves a copy of the raft state under
+/// - A peer that has lost a file does not start. No crash removes the apply state or the log's
+///   state. Nor does a crash leave an applied or truncated entry beyond the end of the log (R1).
+///
+/// # Write now, needed later (also graded)
+/// - 2CB: An installed snapshot is never lost. It leaves a copy of the raft state under
 ///   [`keys::snapshot_raft_state_key`], which stays there when the log moves on. Only a copy with a
 ///   larger commit index is newer than the log. The log's file then durably has that state, and no
-///   entries.
-/// - A peer that has lost a file does not start. No crash removes the apply state or the log's
-///   state, and a copy makes up for neither. Nor does a crash leave an applied or truncated entry
-///   beyond the end of the log (R1).
+///   entries. A copy makes up for neither a lost apply state nor a lost state of the log.
 ///
 /// # Errors
 /// Any error of the disk, and [`Error::Corrupt`] for a state that no crash can cause.

@@ -109,9 +109,11 @@ impl PeerStorage {
     ///   log ends with the last new entry, even if it was longer.
     /// - When the batch is durable, a restart finds the same log, term and vote. No crash leaves a
     ///   state that names missing entries.
-    /// - A new commit index alone needs no write (R2). It reaches the disk with the next entries,
-    ///   term or vote, even if the last index stays. Otherwise, in project 3, a restarted peer
-    ///   could be elected by outdated members.
+    /// - A new commit index alone needs no write (R2).
+    ///
+    /// # Write now, needed later (also graded)
+    /// - 3B: A new commit index reaches the disk with the next entries, term or vote, even if the
+    ///   last index stays. Otherwise, a restarted peer could be elected by outdated members.
     pub fn append(
         &mut self,
         batch: &mut LogBatch,

@@ -79,7 +79,9 @@ impl Proposal {
     /// Turns the changes into steps, which an operator takes one at a time. Afterwards the region
     /// has the requested peers and leader. A store may fail in between, so:
     ///
-    /// - No new peer has a vote before it has the data.
+    /// - No new peer has a vote before it has the data. Only `PromoteLearner` gives a learner its
+    ///   vote. The scheduler would take an `AddPeer` for a further peer without data, and charge
+    ///   the store's limit for it.
     /// - A move never leaves the group with fewer voters, not even for one step.
     /// - The region is never without a leader. Leadership moves only on request or if it must, to a
     ///   peer that can lead. If the leader's own peer moves, the new peer leads.
@@ -87,13 +89,8 @@ impl Proposal {
     /// Each new peer gets one id from `ids`. No other id is drawn, because a scheduler that has
     /// just started has none to give.
     ///
-    /// Only `PromoteLearner` gives a learner its vote. The scheduler would take an `AddPeer` for a
-    /// further peer without data, and charge the store's limit for it.
-    ///
-    /// A `Remove` is the only change of its proposal that removes a peer.
-    ///
-    /// An impossible change causes no panic. Its steps do not matter, because the operator checks
-    /// them.
+    /// A `Remove` is the only change of its proposal that removes a peer. An impossible change
+    /// causes no panic. Its steps do not matter, because the operator checks them.
     #[allow(unused_mut, reason = "an unwritten hole does not call `ids`")]
     pub fn steps(&self, region: &RegionInfo, mut ids: impl FnMut() -> u64) -> Vec<Step> {
         // BEGIN SOLUTION 3C.plan

@@ -11,9 +11,12 @@ impl Client {
     /// Enters [`Phase::Committing`]: commits the primary at `commit_ts`, and no other key yet. All
     /// keys are locked at this point.
     ///
-    /// An earlier attempt without an answer may still take effect, whether it was a one-phase
-    /// commit or a commit of the primary. If the client gives up later, the user must hear
-    /// `Unknown` after such an attempt, and `Aborted` otherwise.
+    /// An earlier attempt to commit the primary may have got no answer, and may still take effect.
+    /// If the client gives up later, the user must hear `Unknown` after such an attempt, and
+    /// `Aborted` otherwise.
+    ///
+    /// # What TiKV adds (also graded)
+    /// A one-phase commit without an answer is such an attempt, too.
     pub(super) fn commit_at(&mut self, commit_ts: TimeStamp) {
         // BEGIN SOLUTION 4D.commit
         // Successful prewrites do not show whether an unanswered attempt has committed. If we
@@ -45,11 +48,13 @@ impl Client {
     /// - No error: the transaction ends as `Committed`, and the other keys are committed in the
     ///   background. Both use the timestamp of the *response*, because an earlier attempt may have
     ///   committed at another one.
-    /// - `commit_ts_expired`: a reader was promised that the commit comes after its read, so the
-    ///   client gets a new commit timestamp.
-    /// - Any other error aborts: with neither a lock nor a commit, others have rolled back the
-    ///   transaction. This is final, even if an earlier commit request is still on its way, because
-    ///   it will not find a lock either.
+    /// - Any error but the one below aborts: with neither a lock nor a commit, others have rolled
+    ///   back the transaction. This is final, even if an earlier commit request is still on its
+    ///   way, because it will not find a lock either.
+    ///
+    /// # What TiKV adds (also graded)
+    /// `commit_ts_expired`: a reader was promised that the commit comes after its read, so the
+    /// client gets a new commit timestamp.
     pub(super) fn primary_committed(&mut self, response: &CommitResponse) {
         // BEGIN SOLUTION 4D.commit
         match &response.error {

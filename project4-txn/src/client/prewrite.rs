@@ -22,12 +22,15 @@ impl Client {
 
     /// Creates the request for a part of the keys.
     ///
-    /// Each key has an `Op::Put` with its value, or an `Op::Del`. Every lock names the primary.
-    /// `try_one_pc` is set if these keys can use one-phase commit. The locks must last for the
-    /// configured time to live from now on, by the client's clock. But a store measures `lock_ttl`
-    /// from the start of the transaction.
+    /// Each key has an `Op::Put` with its value, or an `Op::Del`. An empty value is a put, not a
+    /// deletion.
     ///
-    /// An empty value is a put, not a deletion.
+    /// Every lock names the primary. The locks must last for the configured time to live from now
+    /// on, by the client's clock. But a store measures `lock_ttl` from the start of the
+    /// transaction.
+    ///
+    /// # What TiKV adds (also graded)
+    /// `try_one_pc` is set if these keys can use one-phase commit.
     pub(super) fn prewrite_request(&self, keys: &[Key]) -> Request {
         // BEGIN SOLUTION 4D.prewrite
         let mutation = |key: &Key| {
@@ -60,8 +63,10 @@ impl Client {
     ///
     /// The client asks for a commit timestamp only when all keys are locked, or a reader could miss
     /// the commit. Locks of other transactions only delay a part, until `clear` has removed them.
-    /// Any other error aborts the transaction, even if the response also has locks. With a
-    /// `one_pc_commit_ts`, the transaction ends as committed at that timestamp.
+    /// Any other error aborts the transaction, even if the response also has locks.
+    ///
+    /// # What TiKV adds (also graded)
+    /// With a `one_pc_commit_ts`, the transaction ends as committed at that timestamp.
     pub(super) fn prewritten(&mut self, work: Work, response: &PrewriteResponse) {
         // BEGIN SOLUTION 4D.prewrite
         let (locks, fatal) = split_errors(&response.errors);

@@ -9,10 +9,10 @@ use crate::{Result, TimeStamp};
 /// Commits all keys of the request, or none.
 ///
 /// Some keys may be committed already: a client repeats requests, and readers commit the keys that
-/// they meet. The response has the timestamp of the last key's commit, or the request's if there
-/// are no keys.
+/// they meet. A key that is already committed stays as it is, and the keys after it are still
+/// committed.
 ///
-/// A key that is already committed stays as it is, and the keys after it are still committed.
+/// The response has the timestamp of the last key's commit, or the request's if there are no keys.
 ///
 /// # Errors
 /// `abort`, if `commit_version` is not above `start_version`. Otherwise the errors of
@@ -38,18 +38,22 @@ pub fn commit(reader: &MvccReader, request: &CommitRequest) -> Result<Decided<Co
 
 /// Commits one key at `commit_ts`, and returns the timestamp of its commit.
 ///
-/// If this transaction has no lock on the key, its record decides whether the call succeeds. A
-/// repeated commit changes nothing and returns the timestamp of the first one. Another
-/// transaction's lock on the key does not matter. A pessimistic lock has no value to commit, so the
-/// call fails and the lock stays.
+/// If this transaction has no lock on the key, its record decides whether the call succeeds.
+/// Another transaction's lock on the key does not matter. Other transactions' records do not
+/// matter.
 ///
-/// A record of the kind `Lock` is a commit, too. Other transactions' records do not matter.
+/// A repeated commit changes nothing and returns the timestamp of the first one. A record of the
+/// kind `Lock` is a commit, too.
+///
+/// # What TiKV adds (also graded)
+/// - A pessimistic lock has no value to commit, so the call fails and the lock stays.
+/// - The call fails with `commit_ts_expired` if `commit_ts` is below the lock's `min_commit_ts`.
+///   Readers rely on that promise.
 ///
 /// # Errors
-/// - `commit_ts_expired`: `commit_ts` is below the lock's `min_commit_ts`. Readers rely on that
-///   promise.
 /// - `retryable` ([`errors::lock_not_found`]): the transaction has neither a commit record nor a
 ///   lock here. A pessimistic lock does not count.
+/// - `commit_ts_expired`: see above.
 pub(super) fn commit_key(
     reader: &MvccReader,
     txn: &mut MvccTxn,
@@ -90,10 +94,12 @@ pub(super) fn commit_key(
 /// Replaces a lock with its commit record.
 ///
 /// A short value moves into the record. A long value is already in `default`.
+///
+/// # What TiKV adds (also graded)
 /// Another transaction may have been rolled back at exactly `commit_ts`. Then this timestamp is in
 /// the lock's `rollback_ts`, or the key has a rollback record there. In this case, the new record
-/// has the flag `has_overlapped_rollback`. Without the flag, a late prewrite of the
-/// other transaction would succeed.
+/// has the flag `has_overlapped_rollback`. Without the flag, a late prewrite of the other
+/// transaction would succeed.
 fn commit_lock(
     reader: &MvccReader,
     txn: &mut MvccTxn,

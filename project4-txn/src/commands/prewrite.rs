@@ -145,9 +145,12 @@ impl Prewriting<'_> {
     /// `default`, and the lock has none.
     ///
     /// The lock has the request's primary, time to live, `for_update_ts`, `txn_size` and
-    /// `min_commit_ts`. It may replace `own`, a pessimistic lock of this transaction. Others rely
-    /// on that lock, so neither its time to live nor its `min_commit_ts` may shrink, and its
-    /// `rollback_ts` stay.
+    /// `min_commit_ts`.
+    ///
+    /// # What TiKV adds (also graded)
+    /// The lock may replace `own`, a pessimistic lock of this transaction. Others rely on that
+    /// lock, so neither its time to live nor its `min_commit_ts` may shrink, and its `rollback_ts`
+    /// stay.
     fn lock(&mut self, mutation: &Mutation, own: Option<Lock>) {
         // BEGIN SOLUTION 4B.prewrite
         let (key, request) = (&mutation.key[..], self.request);
@@ -215,18 +218,19 @@ impl Prewriting<'_> {
 /// committed it after this transaction started. Otherwise, the values that this transaction has
 /// read would be out of date.
 ///
-/// The same prewrite may arrive twice, or after the commit or rollback of its own transaction. Any
-/// lock of this transaction is `Checked::Locked`, even a pessimistic one, which the caller handles.
-/// A commit of this transaction is `Checked::Committed`.
+/// The same prewrite may arrive twice, or after the commit or rollback of its own transaction. So:
 ///
-/// For a conflict, only the commit timestamp of the other transaction counts, not its start.
-/// Records of the kind `Lock` count, too, although they change no value. A commit at exactly
-/// `start_version` is in the snapshot, so it is not a conflict.
+/// - If the key has a lock, the lock alone decides, whatever its kind and age are. Any lock of this
+///   transaction is `Checked::Locked`.
+/// - Otherwise this transaction's own record decides. That record need not be the newest one. A
+///   commit of this transaction is `Checked::Committed`.
+/// - Other commits count only if there is no such record. For a conflict, only the commit timestamp
+///   of the other transaction counts, not its start. A commit at exactly `start_version` is in the
+///   snapshot, so it is not a conflict. Records of the kind `Lock` count, too, although they change
+///   no value. Another transaction's rollback is never a conflict.
 ///
-/// If the key has a lock, the lock alone decides, whatever its kind and age are. Otherwise this
-/// transaction's own record decides. Other commits count only if there is no such record.
-///
-/// That record need not be the newest one. Another transaction's rollback is never a conflict.
+/// # What TiKV adds (also graded)
+/// Even a pessimistic lock of this transaction is `Checked::Locked`, which the caller handles.
 ///
 /// # Errors
 /// - `locked`: another transaction holds a lock on the key.

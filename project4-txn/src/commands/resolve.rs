@@ -84,8 +84,11 @@ pub fn locks_from(
 ///
 /// `keys` were collected before they were latched. Since then, a lock may have disappeared, or
 /// another transaction may have locked the key. Such keys are skipped. A `commit_ts` of 0 means a
-/// rollback. The pessimistic lock of a committed transaction has nothing to commit, and is removed
-/// without a record. Only the `kind` of a lock shows that it is pessimistic.
+/// rollback.
+///
+/// # What TiKV adds (also graded)
+/// The pessimistic lock of a committed transaction has nothing to commit, and is removed without a
+/// record. Only the `kind` of a lock shows that it is pessimistic.
 ///
 /// # Errors
 /// The errors of `commit_key` and `rollback_key`.

@@ -77,8 +77,9 @@ pub(super) fn remove_lock(txn: &mut MvccTxn, key: &[u8], lock: &Lock) {
 /// Records the rollback of the transaction on `key`. Set `protected` if it may be the primary.
 /// `other` is another transaction's lock on the key, if there is one.
 ///
-/// The record is at the transaction's own `start_ts`. There are two special cases:
+/// The record is at the transaction's own `start_ts`.
 ///
+/// # What TiKV adds (also graded)
 /// - Another transaction's commit may be at exactly this timestamp. That record stays, and gets the
 ///   flag [`Write::has_overlapped_rollback`] instead.
 /// - An async-commit `other` may later commit at exactly this timestamp. So the timestamp is added

@@ -36,14 +36,16 @@ pub use pessimistic::remove_outdated_lock;
 /// - alive: `lock_ttl` and `lock_info` are set.
 ///
 /// `action` shows what this call changed. If the transaction holds the lock, `live_lock` decides.
-/// Otherwise its record decides, with `NoAction`. If it has neither, the first of these applies:
+/// Otherwise its record decides, with `NoAction`. If it has neither, the rollback is recorded, with
+/// `LockNotExistRollback`. Another transaction's lock on the key decides nothing, and stays.
+///
+/// # What TiKV adds (also graded)
+/// If the transaction has neither a lock nor a record, there are two exceptions. The first that
+/// fits applies:
 ///
 /// - `rollback_if_not_exist` is false and the transaction is young: the primary may still arrive,
 ///   so the transaction counts as alive. The answer is that of `not_there_yet`.
 /// - `resolving_pessimistic_lock` is true: nothing is written, with `LockNotExistDoNothing`.
-/// - Otherwise, the rollback is recorded, with `LockNotExistRollback`.
-///
-/// Another transaction's lock on the key decides nothing, and stays.
 ///
 /// # Errors
 /// `primary_mismatch`, from `live_lock`.
@@ -98,20 +100,20 @@ pub fn check_txn_status(
 /// Returns the status of a transaction that still has its lock on the primary.
 ///
 /// If the lock has expired at `current_ts`, the transaction is rolled back, with the action
-/// `TtlExpireRollback`. Otherwise it is alive, with `NoAction`. There are four special cases:
+/// `TtlExpireRollback`. Otherwise it is alive, with `NoAction`. `caller_start_ts` plays no part in
+/// the expiry.
 ///
+/// # What TiKV adds (also graded)
 /// - With `verify_is_primary`, the lock must name `primary_key` as its primary. Otherwise, nothing
-///   is decided here.
+///   is decided here. The primary is verified first, even if the lock has expired.
 /// - An async-commit transaction may be committed although it still has its locks. It counts as
 ///   alive and is never rolled back or pushed here, unless the request has `force_sync_commit`.
+///   With `force_sync_commit`, the time to live still counts.
 /// - With `resolving_pessimistic_lock`, an expired pessimistic lock is removed without a rollback
-///   record. The action is `TtlExpirePessimisticRollback`.
+///   record. The action is `TtlExpirePessimisticRollback`. An expired lock that is not pessimistic
+///   always gets its rollback record.
 /// - The `min_commit_ts` of a live lock is raised above `caller_start_ts`, if `push` allows it. The
 ///   changed lock is written, and the action is `MinCommitTsPushed`.
-///
-/// The primary is verified first, even if the lock has expired. With `force_sync_commit`, the time
-/// to live still counts. An expired lock that is not pessimistic always gets its rollback record.
-/// `caller_start_ts` plays no part in the expiry.
 ///
 /// # Errors
 /// `primary_mismatch`, if `verify_is_primary` is set and the lock names another primary.

@@ -104,9 +104,13 @@ impl Lock {
     /// Returns true if a reader must check the owner's status before it can read the key.
     ///
     /// That is so if the owner may commit a new value or a deletion at or below the reader's
-    /// timestamp. A lock of another kind changes nothing. Assume that the owner can commit at any
-    /// timestamp that is below neither its `start_ts` nor its `min_commit_ts`. A lock whose owner
-    /// is in [`Reading::bypass`] never blocks.
+    /// timestamp. Assume that the owner can commit at any timestamp that is not below its
+    /// `start_ts`.
+    ///
+    /// # What TiKV adds (also graded)
+    /// - A lock of a kind other than `Put` and `Delete` changes nothing.
+    /// - The owner cannot commit below its `min_commit_ts`, either.
+    /// - A lock whose owner is in [`Reading::bypass`] never blocks.
     pub fn blocks(&self, reading: &Reading) -> bool {
         // BEGIN SOLUTION 4B.blocks
         // Percolator 2.2: such a lock may already be committed at its primary. A reader that passed

@@ -145,10 +145,13 @@ impl<'r> MvccReader<'r> {
     /// Returns the outcome of the transaction `start_ts` on `key`.
     ///
     /// A transaction commits after its start and is rolled back *at* its start, so it has no
-    /// records below `start_ts`. Exactly at `start_ts`, another transaction's commit may carry
-    /// this transaction's rollback ([`Write::has_overlapped_rollback`]).
-    /// On a record at any other timestamp, that flag is about another transaction. Every record
-    /// of this transaction but a `Rollback` is a commit, even one of the kind `Lock`.
+    /// records below `start_ts`. Every record of this transaction but a `Rollback` is a commit,
+    /// even one of the kind `Lock`.
+    ///
+    /// # What TiKV adds (also graded)
+    /// Exactly at `start_ts`, another transaction's commit may carry this transaction's rollback
+    /// ([`Write::has_overlapped_rollback`]). On a record at any other timestamp, that flag is about
+    /// another transaction.
     pub fn find_record(&self, key: &[u8], start_ts: TimeStamp) -> Result<Record> {
         // BEGIN SOLUTION 4A.find_record
         // The commit may be at any later timestamp, and below records of other transactions. If the

@@ -79,8 +79,8 @@ const CHECKS: [Check<Call>; 9] = [
     }),
     Check::new(
         "4B.commit",
-        "for the first key that fails. ... `commit_ts_expired`: `commit_ts` is below the lock's \
-         `min_commit_ts`.",
+        "for the first key that fails. ... The call fails with `commit_ts_expired` if `commit_ts` \
+         is below the lock's `min_commit_ts`.",
         |call| {
             let bad = first_bad_key(call).filter(|(_, key)| !has_nothing_to_commit(key))?;
             Some(reports(call, bad))

@@ -46,14 +46,19 @@ const CHECKS: [Check<Call>; 6] = [
     Check::new("4B.blocks", "A lock whose owner is in `Reading::bypass` never blocks.", |call| {
         is_bypassed(call, lone_lock(call)?).then(|| !is_refused(call))
     }),
-    Check::new("4B.blocks", "A lock of another kind changes nothing.", |call| {
-        matches!(lone_lock(call)?.kind, Kind::Lock | Kind::Pessimistic).then(|| !is_refused(call))
-    }),
+    Check::new(
+        "4B.blocks",
+        "A lock of a kind other than `Put` and `Delete` changes nothing.",
+        |call| {
+            matches!(lone_lock(call)?.kind, Kind::Lock | Kind::Pessimistic)
+                .then(|| !is_refused(call))
+        },
+    ),
     Check::new(
         "4B.blocks",
         "That is so if the owner may commit a new value or a deletion at or below the reader's \
-         timestamp. ... Assume that the owner can commit at any timestamp that is below neither \
-         its `start_ts` nor its `min_commit_ts`.",
+         timestamp. ... Assume that the owner can commit at any timestamp that is not below its \
+         `start_ts`. ... The owner cannot commit below its `min_commit_ts`, either.",
         |call| lone_lock(call).map(|_| is_refused(call) == blocking_lock(call).is_some()),
     ),
     Check::new("4B.get", "`locked`, if a lock blocks the read.", |call| {

@@ -179,9 +179,9 @@ const CHECKS: [Check<Call>; 12] = [
     ),
     Check::new(
         "4B.prewrite",
-        "It may replace `own`, a pessimistic lock of this transaction. Others rely on that lock, \
-         so neither its time to live nor its `min_commit_ts` may shrink, and its `rollback_ts` \
-         stay.",
+        "The lock may replace `own`, a pessimistic lock of this transaction. Others rely on that \
+         lock, so neither its time to live nor its `min_commit_ts` may shrink, and its \
+         `rollback_ts` stay.",
         |call| {
             let (own, lock) = (call.key().0.own_lock(START)?, new_lock(call)?);
             let has_rollbacks = own.rollbacks.iter().all(|start| lock.rollbacks.contains(start));

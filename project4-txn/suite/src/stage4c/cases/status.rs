@@ -188,12 +188,17 @@ const CHECKS: [Check<Call>; 13] = [
             Some(is_finished(call, 0, Action::LockNotExistDoNothing) && call.changes_nothing())
         },
     ),
-    Check::new(HOLE, "Otherwise, the rollback is recorded, with `LockNotExistRollback`.", |call| {
-        let (before, after) = when(call, Situation::Missing)?;
-        Some(
-            is_recorded(before, after, START) && is_finished(call, 0, Action::LockNotExistRollback),
-        )
-    }),
+    Check::new(
+        HOLE,
+        "If it has neither, the rollback is recorded, with `LockNotExistRollback`.",
+        |call| {
+            let (before, after) = when(call, Situation::Missing)?;
+            Some(
+                is_recorded(before, after, START)
+                    && is_finished(call, 0, Action::LockNotExistRollback),
+            )
+        },
+    ),
     Check::new(HOLE, "Another transaction's lock on the key decides nothing, and stays.", |call| {
         when(call, Situation::Missing).map(|(before, after)| keeps_other_lock(before, after))
     }),

@@ -96,8 +96,7 @@ pub(super) const FOLLOWING: [Check; 9] = [
     }),
     Check::new(
         "2AA.follow",
-        "A follower stores the leader. A `Candidate` or `PreCandidate` becomes a follower \
-         of that leader.",
+        "A follower stores the leader. A `Candidate` becomes a follower of that leader.",
         |history| {
             let heartbeat = current(history.last(), MessageType::MsgHeartbeat)?;
             let after = &history.last().after.status;
@@ -180,8 +179,7 @@ fn beats_when_due(history: &History) -> Option<bool> {
     has_members.then(|| sends_heartbeat(call) == is_due)
 }
 
-const CLEARS_TIMERS: &str = "The leader, both timers, the votes, `opening`, `uncommitted_size` and \
-    the waiting reads are always cleared.";
+const CLEARS_TIMERS: &str = "The leader, both timers and the votes are always cleared.";
 
 pub(super) const ELECTING: [Check; 11] = [
     Check::new(

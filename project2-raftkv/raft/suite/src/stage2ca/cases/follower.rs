@@ -55,8 +55,8 @@ const CHECKS: [Check; 8] = [
     }),
     Check::new(
         "2CA.restore",
-        "A snapshot that does not list this node in `voters`, `learners` or `voters_outgoing` \
-         changes nothing.",
+        "A snapshot that does not list this node in the `voters` or `learners` of its `ConfState` \
+         changes nothing. ... A node in `voters_outgoing` counts as listed, too.",
         |history| {
             let (call, (index, term)) = arrived(history, &Kind::Unlisted)?;
             // Whatever its members are, a snapshot proves that its entries are committed.

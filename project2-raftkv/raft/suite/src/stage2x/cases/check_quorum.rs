@@ -63,7 +63,7 @@ pub(super) const IS_NEVER_IGNORED: Check = Check::new(
 const CHECKS: [Check; 4] = [
     Check::new(
         "2AA.become_leader",
-        "The election timer restarts, because a leader uses it for CheckQuorum (stage 2X).",
+        "The election timer restarts, because a leader uses it for CheckQuorum.",
         |history| {
             let elected = history.calls.iter().rposition(|call| !call.before.leads())?;
             let (campaign, led) = history.calls.split_at(elected + 1);

@@ -103,13 +103,14 @@ impl Call {
 const CHECKS: [Check<Call>; 7] = [
     Check::new(
         "2B.apply",
-        "A refusal is that entry's result ... The response has the entry's term, and either the \
-         admin command's response or one response for each write, with its type.",
+        "A refusal is that entry's result ... The response has the entry's term, and one \
+         response for each write, with its type. ... The response then has the entry's term and \
+         the admin command's response.",
         |call| call.finished.is_none().then(|| call.seen_responses() == call.responses),
     ),
     Check::new(
         "2B.apply",
-        "So an admin command sees the entry before it as the last applied one. ... The result has \
+        "An admin command sees the entry before it as the last applied one. ... The result has \
          the outcomes",
         |call| Some(call.applied.outcomes == call.outcomes),
     ),
