@@ -23,8 +23,10 @@ use crate::snapshot;
 use crate::{Result, keys};
 
 impl Store {
-    /// Works like [`Store::open`], and adds the settings that every server has. The ungraded storms
-    /// call this, too, so a setting without a flag belongs here.
+    /// Works like [`Store::open`], with the settings that every server has. They replace the
+    /// caller's `flush_every`.
+    ///
+    /// The ungraded storms call this, too, so a setting without a flag belongs here.
     pub fn open_as_server(
         kv: Engine,
         log: Arc<dyn LogStore>,

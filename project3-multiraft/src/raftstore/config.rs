@@ -57,7 +57,8 @@ pub struct Config {
 }
 
 impl Config {
-    /// Returns the defaults of a server, with ticks of 50 ms.
+    /// Returns the defaults, with ticks of 50 ms. [`MultiStore::open_as_server`] replaces four of
+    /// them.
     pub fn new(store_id: u64, cluster_id: u64) -> Self {
         let base = raftkv::store::Config::new(store_id, Vec::new());
         Config {
@@ -83,8 +84,10 @@ impl Config {
 }
 
 impl<N: MembershipNode> MultiStore<N> {
-    /// Works like [`MultiStore::open`], and adds the settings that every server has. The ungraded
-    /// storms call this, too, so a setting without a flag belongs here.
+    /// Works like [`MultiStore::open`], with the settings that every server has. They replace the
+    /// caller's `heartbeat_ticks`, `sleep_ticks`, `raft.heartbeat_tick` and `flush_every`.
+    ///
+    /// The ungraded storms call this, too, so a setting without a flag belongs here.
     pub fn open_as_server(
         kv: &Engine,
         log: Arc<dyn LogStore>,
