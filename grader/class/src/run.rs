@@ -210,14 +210,13 @@ pub fn merge(out: &Path, shards: &[PathBuf]) -> Result<Vec<Score>> {
             if !conditions.contains(&score.conditions) {
                 conditions.push(score.conditions.clone());
             }
-            if let Some(first) =
-                conditions.iter().find(|c| !tracks::are_comparable(c, &score.conditions))
-            {
+            let difference = |earlier| tracks::difference(&score.conditions, earlier);
+            if let Some(difference) = conditions.iter().find_map(difference) {
                 bail!(
-                    "{} in {} was graded under different conditions, so its score cannot be compared with the others:\n{:?}\n{first:?}",
+                    "{} in {} was graded under different conditions than the students before: \
+                     {difference}\nGrade that shard again, on the same set-up as the others.",
                     score.id,
-                    shard.display(),
-                    score.conditions
+                    shard.display()
                 );
             }
             let from = score_file(shard, &score.id);

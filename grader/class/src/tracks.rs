@@ -81,10 +81,26 @@ pub(crate) fn version(conditions: &Conditions) -> &str {
 
 /// Returns true if scores with these conditions may stand in one report.
 pub(crate) fn are_comparable(one: &Conditions, other: &Conditions) -> bool {
-    let shared = |conditions: &Conditions| Conditions {
-        course: version(conditions).into(),
-        rules: conditions.rules.rsplit('-').next().unwrap_or_default().into(),
-        ..conditions.clone()
+    difference(one, other).is_none()
+}
+
+/// Names the first condition that keeps these scores out of one report, with both of its values.
+pub(crate) fn difference(one: &Conditions, other: &Conditions) -> Option<String> {
+    let same_track = is_marked(one) == is_marked(other);
+    let described = |conditions: &Conditions| {
+        // There is no `..`, so that a new condition cannot be forgotten here.
+        let Conditions { course: _, rules, rustc, sandbox, stages, hidden_seeds } = conditions;
+        let shared_rules = rules.rsplit('-').next().unwrap_or_default();
+        [
+            ("the course's version", version(conditions).to_owned()),
+            ("the hash of the rules", if same_track { rules } else { shared_rules }.to_owned()),
+            ("the compiler", rustc.clone()),
+            ("the sandbox", sandbox.clone()),
+            ("the list of stages", stages.join(" ")),
+            ("the list of hidden seeds", format!("{hidden_seeds:?}")),
+        ]
     };
-    if is_marked(one) == is_marked(other) { one == other } else { shared(one) == shared(other) }
+    let mut pairs = described(one).into_iter().zip(described(other));
+    let ((name, ours), (_, theirs)) = pairs.find(|(ours, theirs)| ours != theirs)?;
+    Some(format!("{name} is `{ours}` instead of `{theirs}`"))
 }

@@ -87,7 +87,7 @@ pub struct Sweep {
     /// Start over and ignore saved progress
     #[arg(long)]
     pub fresh: bool,
-    /// Run the tests under the judge
+    /// Run the tests as a class is graded, with the solutions in their own process
     #[arg(long)]
     pub judge: bool,
     /// The number of tests to run at once (default: 2)

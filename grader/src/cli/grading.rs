@@ -242,7 +242,7 @@ pub struct Replay {
     /// The seed to run the test with
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
-    /// Run the test under the judge
+    /// Run the test as a class is graded, with your code in its own process
     #[arg(long)]
     judge: bool,
     /// Write the trace of a simulated test to FILE, one JSON object per line

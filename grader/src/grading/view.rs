@@ -30,7 +30,7 @@ pub struct View {
     /// The seed to run the test with
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
-    /// Run the test under the judge
+    /// Run the test as a class is graded, with your code in its own process
     #[arg(long)]
     judge: bool,
     /// The file for the page (default: in target/grade/view)

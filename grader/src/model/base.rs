@@ -70,7 +70,9 @@ impl Base {
         let text = workspace.read(BASE).context(
             "this workspace has no record of the original files, because it is the reference or older than this command",
         )?;
-        serde_json::from_str(&text).with_context(|| format!("{BASE} is damaged"))
+        serde_json::from_str(&text).with_context(|| {
+            format!("{BASE} is damaged; restore it from git, or from the starter of this release")
+        })
     }
 
     /// Returns the folders of all student packages. A starter with fewer stages has them too,

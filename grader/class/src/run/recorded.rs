@@ -100,11 +100,13 @@ fn check_conditions(records: &[Score], tracks: &Tracks, plan: &Plan) -> Result<(
                 test.name
             );
         }
-        ensure!(
-            tracks::are_comparable(conditions, &first.conditions),
-            "{id} and {} were graded under different conditions; run the command without --no-grading",
-            first.id
-        );
+        if let Some(difference) = tracks::difference(conditions, &first.conditions) {
+            bail!(
+                "{id} was graded under different conditions than {}: {difference}\n\
+                 Run the command without --no-grading.",
+                first.id
+            );
+        }
         ensure!(
             conditions.stages == stages && conditions.hidden_seeds == plan.hidden,
             "the records in {out} have other stages or hidden seeds; repeat the options with which they were graded"

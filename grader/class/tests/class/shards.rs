@@ -67,5 +67,5 @@ fn records_must_fit_each_other_and_the_options() {
     publish(&class, &[]).ends(2).complains("worth 10 points, and are now worth 11");
     class.replace("course/grader/course.toml", "points = 7", "points = 6");
     class.replace("out/submissions/Bo Li (bo)/score.json", ", open network", "");
-    publish(&class, &[]).ends(2).complains("different conditions");
+    publish(&class, &[]).ends(2).complains("different conditions").complains("the sandbox is `");
 }

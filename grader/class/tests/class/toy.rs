@@ -144,7 +144,9 @@ fn resumed_and_sharded_runs_give_the_same_report() {
     class
         .run(&["merge", class.path("m").to_str().unwrap(), one_, other.to_str().unwrap()])
         .ends(2)
-        .complains("different conditions");
+        .complains("different conditions")
+        .complains("the list of hidden seeds is `[")
+        .complains("Grade that shard again");
 }
 
 #[test]

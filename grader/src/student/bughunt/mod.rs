@@ -66,15 +66,19 @@ impl Sealed {
         let text = workspace.read(FILE).context(
             "this is not the workspace of a bug hunt; `cargo grade bughunt` creates one",
         )?;
-        let sealed: Sealed =
-            serde_json::from_str(&text).with_context(|| format!("{FILE} is damaged"))?;
+        let damaged = || {
+            format!(
+                "{FILE} is damaged; run `cargo grade bughunt` in your own workspace for a new hunt"
+            )
+        };
+        let sealed: Sealed = serde_json::from_str(&text).with_context(damaged)?;
         let bytes = (0..sealed.answer.len() / 2).map(|at| {
             sealed.answer.get(at * 2..at * 2 + 2).and_then(|hex| u8::from_str_radix(hex, 16).ok())
         });
         let bytes: Option<Vec<u8>> = bytes.collect();
         let answer =
             bytes.and_then(|bytes| serde_json::from_slice(&veil(sealed.seed, &bytes)).ok());
-        Ok((sealed, answer.with_context(|| format!("{FILE} is damaged"))?))
+        Ok((sealed, answer.with_context(damaged)?))
     }
 }
 

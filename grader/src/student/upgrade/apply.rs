@@ -107,12 +107,18 @@ pub fn prepare(workspace: &Workspace, plan: &Plan) -> Result<()> {
 /// was prepared.
 ///
 /// # Errors
-/// A file cannot be written. In that case, all changes are undone.
+/// The journal is damaged. Or a file cannot be written; in that case, all changes are undone.
 pub fn finish(workspace: &Workspace) -> Result<Option<String>> {
     let folder = folder(workspace);
     let Ok(text) = fs::read(folder.join(JOURNAL)) else { return Ok(None) };
-    let journal: Journal =
-        serde_json::from_slice(&text).context("the journal of an upgrade is damaged")?;
+    let journal: Journal = serde_json::from_slice(&text).with_context(|| {
+        format!(
+            "{} is damaged, so the last upgrade may be incomplete; remove that file, copy your \
+             files back from {}, and upgrade again",
+            folder.join(JOURNAL).display(),
+            folder.join("old").display()
+        )
+    })?;
     keep_edits(workspace, &folder, &journal)?;
     let done = forward(workspace, &folder, &journal);
     if let Err(e) = done {

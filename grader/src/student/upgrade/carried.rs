@@ -46,7 +46,9 @@ impl Carried {
     pub fn read(workspace: &Workspace) -> Result<Self> {
         match workspace.read(CARRIED) {
             Ok(text) => serde_json::from_str(&text).with_context(|| {
-                format!("{CARRIED} is damaged; without this file all tests count")
+                format!(
+                    "{CARRIED} is damaged; restore it from git, or remove it to let all tests count"
+                )
             }),
             Err(_) => Ok(Carried::default()),
         }

@@ -50,6 +50,20 @@ fn an_edit_after_an_interruption_is_kept() {
 }
 
 #[test]
+fn the_advice_for_a_damaged_journal_completes_the_upgrade() {
+    let (old, newer) = fresh("upgrade-damaged", |_| {});
+    interrupt(&old, &newer);
+    old.write(LIB, "// The power failed after this file had changed.\n");
+    old.write("target/grade/upgrade/journal.json", "{");
+    old.grade(&["list"]).ends(2).complains("journal.json is damaged").complains("upgrade again");
+
+    fs::remove_file(old.root.join("target/grade/upgrade/journal.json")).unwrap();
+    old.write(LIB, &old.read(&format!("target/grade/upgrade/old/{LIB}")));
+    old.grade(&["upgrade", &newer]).ends(0);
+    assert!(old.read(LIB).contains("no pair at all") && old.read(LIB).contains("fn helped("));
+}
+
+#[test]
 fn a_moved_file_does_not_replace_the_students_own_copy() {
     let (old, newer) = fresh("upgrade-own-copy", |new| {
         new.write("kv/src/two.rs", "// new\n");
