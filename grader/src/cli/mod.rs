@@ -75,6 +75,7 @@ enum Command {
     Hint(student::Hint),
     Replay(grading::Replay),
     View(view::View),
+    Demo(grading::Demo),
     Play(student::Play),
     /// Build the book as a website in which you can play each script, and open it
     Book(student::Play),
@@ -87,6 +88,9 @@ enum Command {
     Pack(pack::Pack),
     Bughunt(student::Bughunt),
     Upgrade(student::Upgrade),
+    Class(class::Class),
+    /// For instructors: write a few versions of an exam, and their keys
+    Exam(class::Class),
     /// For instructors: find submissions that share code
     Similar {
         #[command(flatten)]
@@ -112,12 +116,8 @@ enum Command {
         #[arg(long)]
         guided: bool,
     },
-    Demo(grading::Demo),
     Sweep(author::Sweep),
     Zoo(author::Zoo),
-    Class(class::Class),
-    /// For instructors: write a few versions of an exam, and their keys
-    Exam(class::Class),
     #[command(name = limits::COMMAND, hide = true)]
     Limited(Limited),
 }
