@@ -18,7 +18,7 @@ use tonic::transport::{Channel, Endpoint};
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 /// The time limit for a connection, and for each answer.
-const TIMEOUT: Duration = Duration::from_secs(5);
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A call to a running server.
 #[derive(clap::Subcommand)]
@@ -79,7 +79,7 @@ async fn find_leader(pd: &str, key: &str) -> Result<(Context, String)> {
 async fn connect(address: &str) -> Result<Channel> {
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
         .map_err(|_| format!("{address} is not an address: use HOST:PORT"))?;
-    let connected = endpoint.connect_timeout(TIMEOUT).timeout(TIMEOUT).connect().await;
+    let connected = endpoint.connect_timeout(CALL_TIMEOUT).timeout(CALL_TIMEOUT).connect().await;
     Ok(connected.map_err(|_| format!("no server answers at {address}: start it first"))?)
 }
 

@@ -42,7 +42,7 @@ pub trait Inbox: Send + Sync + 'static {
 pub struct RaftStorage<I> {
     inbox: I,
     /// The cluster's id, or 0 if requests for any cluster are served.
-    cluster: u64,
+    cluster_id: u64,
     /// The store's id, or 0 if requests for any store are served.
     store: u64,
     /// The level and the text for refusals, while the store is short of space.
@@ -52,13 +52,13 @@ pub struct RaftStorage<I> {
 impl<I: Inbox> RaftStorage<I> {
     /// Creates the storage of the store behind this inbox.
     pub fn new(inbox: I) -> Self {
-        RaftStorage { inbox, cluster: 0, store: 0, shortage: RwLock::default() }
+        RaftStorage { inbox, cluster_id: 0, store: 0, shortage: RwLock::default() }
     }
 
     /// Refuses requests that name another cluster.
     #[must_use]
     pub fn in_cluster(self, cluster: u64) -> Self {
-        RaftStorage { cluster, ..self }
+        RaftStorage { cluster_id: cluster, ..self }
     }
 
     /// Refuses requests that name another store.
@@ -72,7 +72,7 @@ impl<I: Inbox> RaftStorage<I> {
     /// # Errors
     /// The errors of [`check_context`] and [`check_store`].
     pub fn check(&self, context: &Context) -> Result<(), Error> {
-        check_context(context, self.cluster)?;
+        check_context(context, self.cluster_id)?;
         check_store(context, self.store)
     }
 }

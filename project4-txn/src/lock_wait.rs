@@ -48,7 +48,7 @@ pub struct LockWaits {
 
 #[derive(Default)]
 struct Table {
-    next: u64,
+    next_waiter_number: u64,
     waiters: BTreeMap<u64, Waiter>,
 }
 
@@ -145,8 +145,8 @@ impl LockWaits {
         };
         let mut table = self.table();
         refuse(cycle(&edge, |txn| table.edges().filter(move |edge| edge.txn == txn)))?;
-        let number = table.next;
-        table.next += 1;
+        let number = table.next_waiter_number;
+        table.next_waiter_number += 1;
         table.waiters.insert(number, Waiter { edge, woken: false, waker: None, deadlock: None });
         Ok(Wait { waits: self.clone(), number })
     }
@@ -194,7 +194,7 @@ impl LockWaits {
 
     /// Returns a mark that separates the requests that wait now from later ones.
     pub(crate) fn mark(&self) -> u64 {
-        self.table().next
+        self.table().next_waiter_number
     }
 
     /// Returns true if a request has been waiting since this mark.

@@ -223,7 +223,7 @@ impl Engine {
             shrinking: false.into(),
             file: path.map(|path| (path, options.clone())),
             damage,
-            next_expiry: 0.into(),
+            next_expiry_second: 0.into(),
         };
         Ok(Engine { shared: Arc::new(shared), cfs: options.cfs.clone().into(), before_step: None })
     }

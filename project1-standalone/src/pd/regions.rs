@@ -14,7 +14,7 @@ use crate::{Error, Modify, Result, Storage};
 
 /// The region for requests that do not name one (id 0). They come from clients that do not use PD,
 /// and have the store's address from their configuration.
-const DEFAULT_REGION: u64 = 1;
+const DEFAULT_REGION_ID: u64 = 1;
 
 /// A [`Storage`] that checks the context of each request. It serves a request only for a region
 /// that exists, at that region's epoch, and within the region's range.
@@ -31,28 +31,28 @@ pub struct SoloRegions<S> {
     storage: Arc<S>,
     regions: Vec<Region>,
     /// The cluster's id, or 0 if requests for any cluster are served.
-    cluster: u64,
+    cluster_id: u64,
 }
 
 impl<S: Storage> SoloRegions<S> {
     /// Creates a storage that checks each request against `regions` and passes it to `storage`.
     pub fn new(storage: Arc<S>, regions: Vec<Region>) -> Self {
-        SoloRegions { storage, regions, cluster: 0 }
+        SoloRegions { storage, regions, cluster_id: 0 }
     }
 
     /// Refuses requests that name another cluster.
     #[must_use]
     pub fn in_cluster(self, cluster: u64) -> Self {
-        SoloRegions { cluster, ..self }
+        SoloRegions { cluster_id: cluster, ..self }
     }
 
     /// Returns the region that a request is for, or a region error.
     fn region_of(&self, context: &Context) -> Result<&Region> {
-        check_context(context, self.cluster)?;
+        check_context(context, self.cluster_id)?;
         // Every region has one peer, which is on this store.
         let own = self.regions.first().and_then(|region| region.peers.first());
         check_store(context, own.map_or(0, |peer| peer.store_id))?;
-        let id = if context.region_id == 0 { DEFAULT_REGION } else { context.region_id };
+        let id = if context.region_id == 0 { DEFAULT_REGION_ID } else { context.region_id };
         let Some(region) = self.regions.iter().find(|region| region.id == id) else {
             return Err(region_error(
                 format!("region {id} is not on this store: ask PD again"),

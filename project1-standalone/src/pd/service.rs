@@ -92,11 +92,11 @@ impl<T: Topology, S: Storage> Inner<T, S> {
 
     async fn timestamps(&self, count: u32) -> Result<Timestamp, Status> {
         /// A warning is logged if the clock goes back by more milliseconds than this.
-        const CLOCK_STEP: u64 = 1_000;
+        const MAX_SILENT_CLOCK_STEP_MS: u64 = 1_000;
 
         let mut tso = self.tso.lock().await;
         let behind_ms = tso.set_back(SystemClock.unix_millis());
-        if behind_ms > CLOCK_STEP {
+        if behind_ms > MAX_SILENT_CLOCK_STEP_MS {
             tracing::warn!(
                 behind_ms,
                 "the clock was set back: timestamps go on at half speed until it has caught up"

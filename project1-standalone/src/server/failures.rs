@@ -10,7 +10,7 @@ use tonic::Status;
 use crate::engine::Engine;
 
 /// The interval between two checks for damage.
-const CHECK: Duration = Duration::from_millis(50);
+const DAMAGE_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Makes a panic in any thread or task end the process, with Rust's usual exit code. Call this once
 /// in `main`.
@@ -41,7 +41,7 @@ pub async fn damage_of(engine: &Engine) -> String {
                  only misread, nothing is lost"
             );
         }
-        tokio::time::sleep(CHECK).await;
+        tokio::time::sleep(DAMAGE_CHECK_INTERVAL).await;
     }
 }
 

@@ -5,7 +5,7 @@
 //! the finished course, the list is empty.
 
 /// The number of holes that a refusal lists.
-const LISTED: usize = 3;
+const MAX_LISTED_HOLES: usize = 3;
 
 /// The unwritten holes of a project and of the projects before it.
 ///
@@ -36,9 +36,9 @@ impl Holes {
     pub fn require(self, user: &str, parts: &[&str]) -> Result<(), String> {
         let Some(stage) = self.first_open(parts).map(stage_of) else { return Ok(()) };
         let open: Vec<&str> = self.0.iter().copied().filter(|id| stage_of(id) == stage).collect();
-        let mut listed = open[..open.len().min(LISTED)].join(", ");
-        if open.len() > LISTED {
-            listed = format!("{listed} and {} more", open.len() - LISTED);
+        let mut listed = open[..open.len().min(MAX_LISTED_HOLES)].join(", ");
+        if open.len() > MAX_LISTED_HOLES {
+            listed = format!("{listed} and {} more", open.len() - MAX_LISTED_HOLES);
         }
         let typed = stage.to_lowercase();
         Err(format!(

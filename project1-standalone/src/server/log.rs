@@ -11,10 +11,10 @@ use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use tracing_subscriber::prelude::*;
 
 /// The maximum number of lines that wait for the reader. Further ones are dropped and counted.
-const LINES: usize = 1024;
+const MAX_QUEUED_LINES: usize = 1024;
 
 /// The time that a thread waits for its line. Without a wait, an exit would lose the last lines.
-const PATIENCE: Duration = Duration::from_millis(100);
+const LINE_WRITE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The targets that a filter may name without a level.
 const TARGETS: &str = "standalone raftcore raftkv replica multiraft txn tinykv h2 tonic tower";
@@ -50,13 +50,13 @@ struct Queue {
     lines: mpsc::SyncSender<(Vec<u8>, mpsc::Sender<()>)>,
     /// True from a late line until the queue is empty. Meanwhile no thread waits.
     is_behind: AtomicBool,
-    dropped: AtomicU64,
+    dropped_lines: AtomicU64,
 }
 
 impl Queue {
     fn start() -> Arc<Queue> {
-        let (lines, waiting) = mpsc::sync_channel(LINES);
-        let queue = Arc::new(Queue { lines, is_behind: false.into(), dropped: 0.into() });
+        let (lines, waiting) = mpsc::sync_channel(MAX_QUEUED_LINES);
+        let queue = Arc::new(Queue { lines, is_behind: false.into(), dropped_lines: 0.into() });
         let shared = queue.clone();
         std::thread::spawn(move || {
             for first in &waiting {
@@ -65,7 +65,7 @@ impl Queue {
                     let _ = written.send(());
                 }
                 shared.is_behind.store(false, Relaxed);
-                if let count @ 1.. = shared.dropped.swap(0, Relaxed) {
+                if let count @ 1.. = shared.dropped_lines.swap(0, Relaxed) {
                     let _ = writeln!(io::stderr(), "dropped {count} lines: the log was not read");
                 }
             }
@@ -78,8 +78,8 @@ impl Write for &Queue {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let (written, done) = mpsc::channel();
         if self.lines.try_send((line.to_vec(), written)).is_err() {
-            self.dropped.fetch_add(1, Relaxed);
-        } else if !self.is_behind.load(Relaxed) && done.recv_timeout(PATIENCE).is_err() {
+            self.dropped_lines.fetch_add(1, Relaxed);
+        } else if !self.is_behind.load(Relaxed) && done.recv_timeout(LINE_WRITE_TIMEOUT).is_err() {
             self.is_behind.store(true, Relaxed);
         }
         Ok(line.len())

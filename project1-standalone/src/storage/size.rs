@@ -9,7 +9,7 @@ pub const MAX_BATCH_LEN: usize = (8 << 20) - 1024;
 
 /// The bytes that one change needs besides its keys and values: tags, lengths, and the name of the
 /// column family.
-const FRAMING: usize = 32;
+const FRAMING_BYTES: usize = 32;
 
 impl Modify {
     /// Returns an upper bound for the bytes of this change in a log entry. To check a batch,
@@ -20,6 +20,6 @@ impl Modify {
             Modify::Delete { key, .. } => key.len(),
             Modify::DeleteRange { range, .. } => range.start.len() + range.end.len(),
         };
-        content + FRAMING
+        content + FRAMING_BYTES
     }
 }

@@ -46,17 +46,17 @@ type JournalEpoch = u64;
 
 /// `len u32 | crc32 u32 | epoch u64`, followed by `len` bytes of operations. The checksum covers
 /// everything after it.
-const HEADER: usize = 16;
+const HEADER_BYTES: usize = 16;
 
 /// The unit that a disk writes as a whole, in bytes.
-const SECTOR: usize = 512;
+const SECTOR_BYTES: usize = 512;
 
 /// The size of the writes that create the file, in bytes. Linux caches a large write in large
 /// pages, and every later sync would search such a page for the few changed bytes.
-const PIECE: usize = 16 << 10;
+const PREALLOCATION_WRITE_BYTES: usize = 16 << 10;
 
 /// `crc32 u32 | epoch u64 | synced u64`. The checksum covers everything after it.
-const MARK: usize = 20;
+const MARK_BYTES: usize = 20;
 
 /// The current epoch, as named in the table.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -92,9 +92,12 @@ impl Journal {
         let journal = Journal { file: Box::new(file), len, epoch: 0, end: 0, failure: None };
         journal.file.set_len(journal.file_len())?;
         // Write real zeros, so that a later sync never waits for the file system to allocate space.
-        let whole = len + 2 * SECTOR;
-        for at in (0..whole).step_by(PIECE) {
-            journal.file.write(at as u64, &[0; PIECE][..PIECE.min(whole - at)])?;
+        let whole = len + 2 * SECTOR_BYTES;
+        for at in (0..whole).step_by(PREALLOCATION_WRITE_BYTES) {
+            journal.file.write(
+                at as u64,
+                &[0; PREALLOCATION_WRITE_BYTES][..PREALLOCATION_WRITE_BYTES.min(whole - at)],
+            )?;
         }
         journal.file.sync_data()?;
         Ok(journal)
@@ -138,18 +141,18 @@ impl Journal {
     }
 
     fn file_len(&self) -> u64 {
-        (self.len + 2 * SECTOR) as u64
+        (self.len + 2 * SECTOR_BYTES) as u64
     }
 
     /// Encodes a record of the current epoch.
     pub fn record(&self, batch: &LogBatch) -> Vec<u8> {
-        let mut bytes = vec![0; HEADER];
+        let mut bytes = vec![0; HEADER_BYTES];
         for op in &batch.ops {
             push(&mut bytes, op);
         }
-        let len = u32::try_from(bytes.len() - HEADER).unwrap_or(u32::MAX);
+        let len = u32::try_from(bytes.len() - HEADER_BYTES).unwrap_or(u32::MAX);
         bytes[..4].copy_from_slice(&len.to_be_bytes());
-        bytes[8..HEADER].copy_from_slice(&self.epoch.to_be_bytes());
+        bytes[8..HEADER_BYTES].copy_from_slice(&self.epoch.to_be_bytes());
         let crc = crc32fast::hash(&bytes[8..]);
         bytes[4..8].copy_from_slice(&crc.to_be_bytes());
         bytes
@@ -197,11 +200,11 @@ impl Journal {
     }
 
     fn mark_offset(&self, epoch: u64) -> u64 {
-        self.len as u64 + epoch % 2 * SECTOR as u64
+        self.len as u64 + epoch % 2 * SECTOR_BYTES as u64
     }
 
     fn mark(&self, epoch: u64, synced: usize) -> io::Result<()> {
-        let mut mark = [0; MARK];
+        let mut mark = [0; MARK_BYTES];
         mark[4..12].copy_from_slice(&epoch.to_be_bytes());
         mark[12..].copy_from_slice(&(synced as u64).to_be_bytes());
         let crc = crc32fast::hash(&mark[4..]);
@@ -212,7 +215,7 @@ impl Journal {
     /// Reads the mark at the position for `epoch`. Returns the epoch in the mark and the number of
     /// durable bytes, or `None` if the mark is invalid.
     fn read_mark(&self, epoch: u64) -> Result<Option<(JournalEpoch, ByteCount)>> {
-        let mut mark = [0; MARK];
+        let mut mark = [0; MARK_BYTES];
         let read = self.file.read(self.mark_offset(epoch), &mut mark);
         read.map_err(failed("read the log's journal"))?;
         let number = |at: usize| u64::from_be_bytes(std::array::from_fn(|byte| mark[at + byte]));
@@ -241,7 +244,7 @@ impl Journal {
     /// Splits off the content of the next record. Returns `None` if there is no complete record of
     /// this epoch.
     fn next<'b>(&self, bytes: &'b [u8]) -> Option<(&'b [u8], &'b [u8])> {
-        let (header, rest) = bytes.split_first_chunk::<HEADER>()?;
+        let (header, rest) = bytes.split_first_chunk::<HEADER_BYTES>()?;
         let word = |at: usize| {
             u32::from_be_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]])
         };

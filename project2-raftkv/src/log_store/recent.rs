@@ -18,7 +18,7 @@ struct Changes {
     /// The new end of the log. Its first entry replaces all old ones from its index on.
     entries: Vec<Entry>,
     state: Option<RaftLocalState>,
-    compact: Option<u64>,
+    compact_index: Option<u64>,
 }
 
 /// The merged changes of all regions.
@@ -26,7 +26,7 @@ struct Changes {
 pub(super) struct Recent {
     regions: BTreeMap<u64, Changes>,
     /// The number of entries that were added, including those that were replaced later.
-    pub(super) added: usize,
+    pub(super) added_entries: usize,
 }
 
 /// The answer of [`Recent::entries`].
@@ -49,13 +49,13 @@ impl Recent {
                     let Some(first) = entries.first() else { continue };
                     while known.pop_if(|entry| entry.index >= first.index).is_some() {}
                     known.extend(entries.iter().cloned());
-                    self.added += entries.len();
+                    self.added_entries += entries.len();
                 }
                 LogOp::State { region, state } => {
                     self.regions.entry(*region).or_default().state = Some(*state);
                 }
                 LogOp::Compact { region, index } => {
-                    let compact = &mut self.regions.entry(*region).or_default().compact;
+                    let compact = &mut self.regions.entry(*region).or_default().compact_index;
                     *compact = Some(compact.map_or(*index, |before| before.max(*index)));
                 }
                 LogOp::Clear { region } => {
@@ -67,7 +67,7 @@ impl Recent {
 
     /// Returns true if the changes allow the table to remove entries.
     pub(super) fn has_removals(&self) -> bool {
-        self.regions.values().any(|changes| changes.clear || changes.compact.is_some())
+        self.regions.values().any(|changes| changes.clear || changes.compact_index.is_some())
     }
 
     /// Returns the operations that have the same effect on the table. All [`LogOp::Compact`] are at
@@ -82,7 +82,7 @@ impl Recent {
                 changes.push(LogOp::Append { region, entries: merged.entries.clone() });
             }
             changes.extend(merged.state.map(|state| LogOp::State { region, state }));
-            compacts.extend(merged.compact.map(|index| LogOp::Compact { region, index }));
+            compacts.extend(merged.compact_index.map(|index| LogOp::Compact { region, index }));
         }
         changes.append(&mut compacts);
         changes

@@ -52,7 +52,7 @@ use crate::{Result, keys};
 const FOLD_BYTES: usize = 4 << 20;
 
 /// The same limit as a number of entries. With small entries, their number decides the time.
-const FOLD_ENTRIES: usize = 4 << 10;
+const MAX_ENTRIES_BEFORE_FOLD: usize = 4 << 10;
 
 /// A [`LogStore`] that has a table behind a journal.
 pub struct WalLog {
@@ -63,7 +63,7 @@ pub struct WalLog {
     /// during a write. Only the holder of the journal's lock replaces them.
     recent: Mutex<Arc<Recent>>,
     /// The epoch of the journal at the last call of `reclaim`.
-    reclaimed: AtomicU64,
+    reclaimed_epoch: AtomicU64,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -91,7 +91,7 @@ impl WalLog {
             table,
             journal: Mutex::new(journal),
             recent: Mutex::new(Arc::new(recent)),
-            reclaimed: AtomicU64::new(0),
+            reclaimed_epoch: AtomicU64::new(0),
         };
         log.fold(&mut lock(&log.journal))?;
         if epoch.is_some() {
@@ -124,7 +124,8 @@ impl LogStore for WalLog {
         }
         let mut journal = lock(&self.journal);
         let mut record = journal.record(batch);
-        let long = journal.end >= FOLD_BYTES || lock(&self.recent).added >= FOLD_ENTRIES;
+        let long = journal.end >= FOLD_BYTES
+            || lock(&self.recent).added_entries >= MAX_ENTRIES_BEFORE_FOLD;
         if long || journal.end + record.len() > journal.len {
             self.fold(&mut journal)?;
             if record.len() > journal.len {
@@ -147,12 +148,12 @@ impl LogStore for WalLog {
     fn reclaim(&self) -> Result<Option<Engine>> {
         let mut journal = lock(&self.journal);
         // A busy journal is folded whenever it is full, and its table needs its free pages again.
-        if self.reclaimed.swap(journal.epoch, Ordering::Relaxed) != journal.epoch {
+        if self.reclaimed_epoch.swap(journal.epoch, Ordering::Relaxed) != journal.epoch {
             return Ok(None);
         }
         if lock(&self.recent).has_removals() {
             self.fold(&mut journal)?;
-            self.reclaimed.store(journal.epoch, Ordering::Relaxed);
+            self.reclaimed_epoch.store(journal.epoch, Ordering::Relaxed);
         }
         self.table.reclaim()
     }

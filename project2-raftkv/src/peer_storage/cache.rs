@@ -20,7 +20,7 @@ pub struct EntryCache {
     entries: VecDeque<Entry>,
     bytes: usize,
     /// The last entry that was handed out to be applied.
-    handed_out: u64,
+    handed_out_index: u64,
 }
 
 fn weight(entry: &Entry) -> usize {
@@ -65,13 +65,13 @@ impl EntryCache {
 
     /// Reports that all entries up to `index` were handed out to be applied.
     pub fn handed_out(&mut self, index: u64) {
-        self.handed_out = self.handed_out.max(index);
+        self.handed_out_index = self.handed_out_index.max(index);
     }
 
     /// Removes entries that are durable and were handed out, the oldest first, until at most
     /// `limit` bytes are left. `durable` is the last durable index.
     pub fn evict(&mut self, durable: u64, limit: usize) {
-        let last = durable.min(self.handed_out);
+        let last = durable.min(self.handed_out_index);
         while self.bytes > limit && self.first_index().is_some_and(|first| first <= last) {
             self.bytes -= self.entries.pop_front().as_ref().map_or(0, weight);
         }

@@ -11,7 +11,7 @@ use crate::peer::Micros;
 /// The amount of committed data that is not synced yet.
 pub struct Unsynced {
     every: Micros,
-    most: u64,
+    max_bytes: u64,
     /// The offset of this store's sync times within the interval.
     phase: Micros,
     bytes: u64,
@@ -21,12 +21,12 @@ pub struct Unsynced {
 
 impl Unsynced {
     /// Creates an empty measurement for this store. A sync is due after the time `every`, or after
-    /// `most` bytes.
-    pub fn new(store_id: u64, every: Micros, most: u64) -> Self {
+    /// `max_bytes` bytes.
+    pub fn new(store_id: u64, every: Micros, max_bytes: u64) -> Self {
         // Multiples of the golden ratio are spread evenly, for any number of stores.
         let millionths = store_id % 1_000_000 * 618_034 % 1_000_000;
         let phase = every.saturating_mul(millionths) / 1_000_000;
-        Unsynced { every: every.max(1), most, phase, bytes: 0, since: 0 }
+        Unsynced { every: every.max(1), max_bytes, phase, bytes: 0, since: 0 }
     }
 
     /// Adds this many bytes. (Add at least 1 for a small write, which also changes a page or two.)
@@ -51,7 +51,7 @@ impl Unsynced {
     /// unsynced write, or there is too much data.
     pub fn is_due(&self, now: Micros) -> bool {
         let moment = |at: Micros| at.saturating_add(self.phase) / self.every;
-        !self.is_empty() && (moment(now) > moment(self.since) || self.bytes >= self.most)
+        !self.is_empty() && (moment(now) > moment(self.since) || self.bytes >= self.max_bytes)
     }
 }
 

@@ -26,8 +26,8 @@ pub struct Watchdog {
     /// The id of the latest log write.
     last_log_write: u64,
     /// For each file, the ticks since its last progress. `None` if no commit waits.
-    log_waits: Option<u64>,
-    data_waits: Option<u64>,
+    log_wait_ticks: Option<u64>,
+    data_wait_ticks: Option<u64>,
 }
 
 impl Watchdog {
@@ -37,9 +37,9 @@ impl Watchdog {
             Action::Send(_) => return !self.is_stuck(),
             Action::WriteLog(write) => {
                 self.last_log_write = write.id;
-                self.log_waits.get_or_insert(0);
+                self.log_wait_ticks.get_or_insert(0);
             }
-            Action::WriteKv(_) => self.data_waits = Some(0),
+            Action::WriteKv(_) => self.data_wait_ticks = Some(0),
             Action::Answer(_) | Action::Job(_) | Action::Stream(_) => {}
         }
         true
@@ -47,17 +47,19 @@ impl Watchdog {
 
     /// Reports that all log writes up to `id` are complete.
     pub fn log_written(&mut self, id: u64) {
-        self.log_waits = (id < self.last_log_write).then_some(0);
+        self.log_wait_ticks = (id < self.last_log_write).then_some(0);
     }
 
     /// Reports that the commit of the data is complete.
     pub fn kv_written(&mut self) {
-        self.data_waits = None;
+        self.data_wait_ticks = None;
     }
 
     /// Handles a tick.
     pub fn tick(&mut self) {
-        for (file, waits) in [("log", &mut self.log_waits), ("data", &mut self.data_waits)] {
+        for (file, waits) in
+            [("log", &mut self.log_wait_ticks), ("data", &mut self.data_wait_ticks)]
+        {
             let Some(ticks) = waits else { continue };
             *ticks += 1;
             if *ticks == STUCK_TICKS {
@@ -72,6 +74,6 @@ impl Watchdog {
 
     /// Returns true while the store is silent because of its disk.
     pub fn is_stuck(&self) -> bool {
-        self.log_waits.max(self.data_waits) >= Some(STUCK_TICKS)
+        self.log_wait_ticks.max(self.data_wait_ticks) >= Some(STUCK_TICKS)
     }
 }

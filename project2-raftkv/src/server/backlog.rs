@@ -32,7 +32,7 @@ const INPUT_BYTES: usize = 512;
 
 /// The inputs that the store cannot take now.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Hold {
+pub(super) enum Paused {
     Nothing,
     /// The writes of this store's clients.
     Writes,
@@ -107,19 +107,19 @@ impl<W> Backlog<W> {
     }
 
     /// Returns the place of the oldest input that may go to the store.
-    fn next(&self, hold: Hold) -> Option<usize> {
+    fn next(&self, paused: Paused) -> Option<usize> {
         let is_write = |input: &Input<W>| matches!(input, Input::Request(..));
-        match hold {
+        match paused {
             _ if self.bytes > BACKLOG_BYTES => Some(0),
-            Hold::Nothing => (!self.waiting.is_empty()).then_some(0),
-            Hold::Writes => self.waiting.iter().position(|(_, input)| !is_write(input)),
-            Hold::All => None,
+            Paused::Nothing => (!self.waiting.is_empty()).then_some(0),
+            Paused::Writes => self.waiting.iter().position(|(_, input)| !is_write(input)),
+            Paused::All => None,
         }
     }
 
     /// Returns true if an input may go to the store.
-    pub(super) fn has_next(&self, hold: Hold) -> bool {
-        self.next(hold).is_some()
+    pub(super) fn has_next(&self, paused: Paused) -> bool {
+        self.next(paused).is_some()
     }
 
     /// Returns the size of the inputs that must wait for a later round than this one, in bytes.
@@ -128,11 +128,11 @@ impl<W> Backlog<W> {
     }
 
     /// Removes and returns the next input for the store, unless only `left` bytes are waiting.
-    pub(super) fn release(&mut self, hold: Hold, left: usize) -> Option<Input<W>> {
+    pub(super) fn release(&mut self, paused: Paused, left: usize) -> Option<Input<W>> {
         if self.bytes <= left {
             return None;
         }
-        let (bytes, input) = self.waiting.remove(self.next(hold)?)?;
+        let (bytes, input) = self.waiting.remove(self.next(paused)?)?;
         self.bytes -= bytes;
         Some(input)
     }
@@ -152,14 +152,14 @@ mod tests {
     }
 
     /// Returns the regions of the inputs for one round. A write has the region 0.
-    fn released(backlog: &mut Backlog<()>, hold: Hold) -> Vec<u64> {
+    fn released(backlog: &mut Backlog<()>, paused: Paused) -> Vec<u64> {
         let region = |input| match input {
             Input::Message(message) => message.region_id,
             Input::Request(..) => 0,
             other => panic!("{other:?} was not added"),
         };
         let left = backlog.beyond_round();
-        std::iter::from_fn(|| backlog.release(hold, left)).map(region).collect()
+        std::iter::from_fn(|| backlog.release(paused, left)).map(region).collect()
     }
 
     #[test]
@@ -170,9 +170,9 @@ mod tests {
             backlog.filter(Input::Request(write, std::time::Instant::now()));
             backlog.filter(message(MessageType::MsgAppend, region, 10));
         }
-        assert_eq!(released(&mut backlog, Hold::Writes), [1, 2]);
-        assert!(!backlog.has_next(Hold::Writes), "the loop must sleep now");
-        assert_eq!(released(&mut backlog, Hold::Nothing), [0, 0]);
+        assert_eq!(released(&mut backlog, Paused::Writes), [1, 2]);
+        assert!(!backlog.has_next(Paused::Writes), "the loop must sleep now");
+        assert_eq!(released(&mut backlog, Paused::Nothing), [0, 0]);
     }
 
     #[test]
@@ -184,10 +184,10 @@ mod tests {
         for kind in [MessageType::MsgHeartbeat, MessageType::MsgRequestVote] {
             assert!(backlog.filter(message(kind, 1, 0)).is_some());
         }
-        assert!(released(&mut backlog, Hold::All).is_empty());
-        assert_eq!(released(&mut backlog, Hold::Nothing), [1], "the repeated append is dropped");
-        assert_eq!(released(&mut backlog, Hold::Nothing), [2, 3]);
-        assert!(!backlog.has_next(Hold::Nothing));
+        assert!(released(&mut backlog, Paused::All).is_empty());
+        assert_eq!(released(&mut backlog, Paused::Nothing), [1], "the repeated append is dropped");
+        assert_eq!(released(&mut backlog, Paused::Nothing), [2, 3]);
+        assert!(!backlog.has_next(Paused::Nothing));
     }
 
     #[test]
@@ -200,18 +200,18 @@ mod tests {
         assert!(answer.try_take().is_none());
         backlog.expire(Duration::ZERO);
         assert!(matches!(answer.try_take(), Some(Some(Err(crate::Refusal::Region(_))))));
-        assert_eq!(released(&mut backlog, Hold::Nothing), [1]);
+        assert_eq!(released(&mut backlog, Paused::Nothing), [1]);
     }
 
     #[test]
     fn a_full_backlog_drops_an_append_and_makes_room_for_a_write() {
         let mut backlog = Backlog::new();
         backlog.filter(message(MessageType::MsgAppend, 1, BACKLOG_BYTES - INPUT_BYTES));
-        assert!(released(&mut backlog, Hold::All).is_empty());
+        assert!(released(&mut backlog, Paused::All).is_empty());
         backlog.filter(message(MessageType::MsgAppend, 2, 0));
-        assert!(released(&mut backlog, Hold::All).is_empty());
+        assert!(released(&mut backlog, Paused::All).is_empty());
         let write = Request::Write(Box::default(), crate::callback::callback().0);
         backlog.filter(Input::Request(write, std::time::Instant::now()));
-        assert_eq!(released(&mut backlog, Hold::All), [1]);
+        assert_eq!(released(&mut backlog, Paused::All), [1]);
     }
 }

@@ -8,7 +8,7 @@ use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
 
-use super::backlog::{Backlog, Hold};
+use super::backlog::{Backlog, Paused};
 use super::inputs::Input;
 use super::uptime::uptime;
 use super::workers::Done;
@@ -17,7 +17,7 @@ use crate::error::Error;
 use crate::peer::Micros;
 
 /// The maximum number of inputs in one round.
-const ROUND: usize = 1024;
+const MAX_INPUTS_PER_ROUND: usize = 1024;
 
 /// The time after which the server gives up on a request, in microseconds. Clients give up after
 /// two seconds.
@@ -125,7 +125,7 @@ async fn run<D: Driven>(
         || Micros::try_from(uptime().saturating_sub(began).as_micros()).unwrap_or(Micros::MAX);
     let mut backlog = Backlog::new();
     loop {
-        let has_work = backlog.has_next(hold(&driven)) || driven.has_idle_work();
+        let has_work = backlog.has_next(paused(&driven)) || driven.has_idle_work();
         // Handle finished work first, because other work may wait for it.
         let mut goes_on = tokio::select! {
             biased;
@@ -139,7 +139,7 @@ async fn run<D: Driven>(
             // Let other tasks add their inputs first, so that one round handles all of them.
             yield_now().await;
         }
-        for _ in 0..ROUND {
+        for _ in 0..MAX_INPUTS_PER_ROUND {
             if let Ok(done) = dones.try_recv() {
                 driven.done(done)?;
             } else if let Ok(input) = inputs.try_recv() {
@@ -149,7 +149,7 @@ async fn run<D: Driven>(
             }
         }
         let left = backlog.beyond_round();
-        while let Some(input) = backlog.release(hold(&driven), left) {
+        while let Some(input) = backlog.release(paused(&driven), left) {
             driven.input(input, now())?;
         }
         driven.round(now(), inputs.is_empty() && dones.is_empty())?;
@@ -159,13 +159,13 @@ async fn run<D: Driven>(
     }
 }
 
-fn hold(driven: &impl Driven) -> Hold {
+fn paused(driven: &impl Driven) -> Paused {
     if driven.is_behind() {
-        Hold::All
+        Paused::All
     } else if driven.holds_writes() {
-        Hold::Writes
+        Paused::Writes
     } else {
-        Hold::Nothing
+        Paused::Nothing
     }
 }
 

@@ -7,7 +7,7 @@ use tonic::transport::{Endpoint, Error};
 
 /// The silence after which a connection with open calls sends a ping, and the time limit for the
 /// answer.
-pub(super) const PING: Duration = Duration::from_secs(5);
+pub(super) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Returns the endpoint of a server at this address, which is `host:port`. The caller sets its other
 /// time limits, and connects.
@@ -19,7 +19,12 @@ pub(super) const PING: Duration = Duration::from_secs(5);
 /// The address is invalid, or the certificates cannot be used.
 pub fn endpoint(address: &str, security: &Security) -> Result<Endpoint, Error> {
     let endpoint = Endpoint::from_shared(security.url(address))?;
-    protect(endpoint.http2_keep_alive_interval(PING).keep_alive_timeout(PING), security)
+    protect(
+        endpoint
+            .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
+            .keep_alive_timeout(KEEPALIVE_INTERVAL),
+        security,
+    )
 }
 
 #[cfg(feature = "tls")]

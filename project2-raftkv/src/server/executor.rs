@@ -67,7 +67,7 @@ pub struct Executor<J, N: Neighbours> {
     data: KvWriter,
     region: Queue<Box<J>>,
     /// The number of unfinished jobs.
-    jobs: usize,
+    unfinished_jobs: usize,
     /// The jobs that wait until the region worker has nothing else to do.
     chores: VecDeque<Box<J>>,
     watchdog: Watchdog,
@@ -101,7 +101,7 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
             log_writes: VecDeque::new(),
             data: KvWriter::start(kv.clone(), done.clone(), took)?,
             region: Queue::new(worker("region worker", REGION_QUEUE, done, run)?),
-            jobs: 0,
+            unfinished_jobs: 0,
             chores: VecDeque::new(),
             watchdog: Watchdog::default(),
             transport,
@@ -125,7 +125,7 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
                 self.log.push(write)?;
             }
             Action::WriteKv(write) => {
-                let only_writer = self.jobs == 0 && !self.kv.is_shrinking();
+                let only_writer = self.unfinished_jobs == 0 && !self.kv.is_shrinking();
                 let is_complete = self.data.write(write, idle && only_writer)?;
                 if is_complete {
                     self.watchdog.kv_written();
@@ -134,7 +134,7 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
             }
             Action::Answer(given) => answer(given, &self.kv)?,
             Action::Job(job) => {
-                self.jobs += 1;
+                self.unfinished_jobs += 1;
                 self.region.push(job)?;
             }
             Action::Stream(stream) => self.transport.stream(*stream),
@@ -153,7 +153,7 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
     }
 
     fn start_chore(&mut self) -> Result<()> {
-        if self.jobs == 0
+        if self.unfinished_jobs == 0
             && let Some(job) = self.chores.pop_front()
         {
             self.carry_out(Action::Job(job), false)?;
@@ -188,7 +188,7 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
                 self.log.refill()
             }
             Done::Job(_) => {
-                self.jobs -= 1;
+                self.unfinished_jobs -= 1;
                 self.region.refill()?;
                 self.start_chore()
             }

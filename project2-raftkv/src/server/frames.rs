@@ -14,14 +14,14 @@ use tokio::sync::mpsc::Receiver;
 use crate::cmd::MAX_ENTRY_LEN;
 
 /// The maximum number of messages in a frame.
-const MESSAGES: usize = 128;
+const MAX_MESSAGES_PER_FRAME: usize = 128;
 
 /// The maximum size of a frame with more than one message, in bytes. Appends have about this size,
 /// too (`max_size_per_msg`).
 const FRAME_BYTES: usize = 1 << 20;
 
 /// The bytes that a message needs in its frame in addition to its content: a tag and a length.
-const FRAMING: usize = 8;
+const FRAMING_BYTES: usize = 8;
 
 // The largest message is an append of one entry. Its other fields are a few numbers.
 const _: () = assert!(MAX_ENTRY_LEN + FRAME_BYTES <= MAX_REQUEST_LEN, "every message fits");
@@ -49,9 +49,9 @@ impl Frames {
                 }
             },
         };
-        let mut msgs = Vec::with_capacity(MESSAGES.min(1 + self.waiting.len()));
+        let mut msgs = Vec::with_capacity(MAX_MESSAGES_PER_FRAME.min(1 + self.waiting.len()));
         msgs.push(first);
-        while msgs.len() < MESSAGES
+        while msgs.len() < MAX_MESSAGES_PER_FRAME
             && let Ok(next) = self.waiting.try_recv()
         {
             let Some((next, len)) = measured(next) else { continue };
@@ -77,7 +77,7 @@ impl Frames {
 /// store. It is then dropped and logged. Otherwise Raft would send it again and again, and break
 /// every stream.
 fn measured(message: RaftMessage) -> Option<(RaftMessage, usize)> {
-    let len = message.encoded_len() + FRAMING;
+    let len = message.encoded_len() + FRAMING_BYTES;
     if len <= MAX_REQUEST_LEN {
         return Some((message, len));
     }
@@ -144,7 +144,10 @@ mod tests {
     #[tokio::test]
     async fn small_messages_share_a_frame() {
         let (regions, _) = packed((0..200).map(|n| append(n, 10)).collect()).await;
-        assert_eq!(regions.iter().map(Vec::len).collect::<Vec<_>>(), [MESSAGES, 200 - MESSAGES]);
+        assert_eq!(
+            regions.iter().map(Vec::len).collect::<Vec<_>>(),
+            [MAX_MESSAGES_PER_FRAME, 200 - MAX_MESSAGES_PER_FRAME]
+        );
     }
 
     #[tokio::test]

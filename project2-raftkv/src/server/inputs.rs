@@ -14,7 +14,7 @@ use crate::storage::Inbox;
 use crate::store::Request;
 
 /// The maximum number of inputs that wait for the loop. If the queue is full, senders wait.
-const INPUTS: usize = 4096;
+const MAX_QUEUED_INPUTS: usize = 4096;
 
 /// The length of a tick in microseconds.
 pub const TICK: Micros = 50_000;
@@ -63,7 +63,7 @@ impl<W> Clone for Inputs<W> {
 impl<W: Send + 'static> Inputs<W> {
     /// Creates a queue, and returns both of its ends.
     pub fn new() -> (Self, Receiver<Input<W>>) {
-        let (sender, receiver) = channel(INPUTS);
+        let (sender, receiver) = channel(MAX_QUEUED_INPUTS);
         (Inputs(sender), receiver)
     }
 

@@ -147,12 +147,12 @@ impl Member {
 
         let stop = Stop::new();
         let topology = PeerTopology {
-            cluster: store::group_id(&config.peers.keys().copied().collect::<Vec<_>>()),
+            cluster_id: store::group_id(&config.peers.keys().copied().collect::<Vec<_>>()),
             addresses,
             me: config.id,
             views: watched,
         };
-        let storage = RaftStorage::new(inputs.clone()).in_cluster(topology.cluster);
+        let storage = RaftStorage::new(inputs.clone()).in_cluster(topology.cluster_id);
         let storage = Arc::new(storage.on_store(config.id));
         let pd = with_etcd(MemberPd::new(topology, inputs.clone(), stop.clone()));
         let raw = RawApi::new(storage, Latches::new(), Arc::new(SystemClock));

@@ -39,7 +39,7 @@ use crate::observer::{PeerObserver, PeerView};
 use crate::region::{first_region, tail_of};
 
 /// The longest time that PD waits for a leader before it answers.
-const HOLD: Duration = Duration::from_secs(1);
+const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An observer that forwards the peer's state to a watch channel.
 pub(super) struct ViewForwarder(pub(super) watch::Sender<Option<PeerView>>);
@@ -60,7 +60,7 @@ impl PeerObserver for ViewForwarder {
 #[derive(Clone)]
 pub(super) struct PeerTopology {
     /// The cluster's id. It is computed from the members' ids, so it is the same on all members.
-    pub(super) cluster: u64,
+    pub(super) cluster_id: u64,
     /// The address of each store.
     pub(super) addresses: Arc<BTreeMap<u64, String>>,
     pub(super) me: u64,
@@ -85,7 +85,7 @@ impl Topology for PeerTopology {
         let mut views = self.views.clone();
         let led = views.wait_for(|view| view.as_ref().is_some_and(|view| view.leader.is_some()));
         // There may be a leader soon, and clients prefer a late answer to one without a leader.
-        let _ = tokio::time::timeout(HOLD, led).await;
+        let _ = tokio::time::timeout(LEADER_WAIT_TIMEOUT, led).await;
         let view = self.views.borrow().clone();
         let leader = view.as_ref().and_then(|view| view.leader);
         let first = view.map_or_else(|| first_region(self.addresses.keys().copied()), |v| v.region);
@@ -97,7 +97,7 @@ impl Topology for PeerTopology {
             ..Default::default()
         };
         Arc::new(Cluster {
-            id: self.cluster,
+            id: self.cluster_id,
             members: self.addresses.keys().map(|&store| self.member(store)).collect(),
             leader: self.member(leader.map_or(self.me, |peer| peer.store_id)),
             stores: self.addresses.iter().map(store).collect(),
@@ -126,7 +126,8 @@ impl MemberPd {
 
     async fn service(&self) -> Result<Arc<Service>, Status> {
         let mut leading = self.leading.clone();
-        let there = tokio::time::timeout(HOLD, leading.wait_for(Option::is_some)).await;
+        let there =
+            tokio::time::timeout(LEADER_WAIT_TIMEOUT, leading.wait_for(Option::is_some)).await;
         let service = there.ok().and_then(|found| found.ok()?.clone());
         service.ok_or_else(|| {
             Status::unavailable("this member does not lead PD: call GetMembers for its leader")

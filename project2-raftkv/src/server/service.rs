@@ -20,7 +20,7 @@ use super::transport::Neighbours;
 
 /// The maximum number of snapshot parts that wait for the loop, from all stores together. They are
 /// large, so they have a lower limit than other inputs.
-const PARTS: usize = 64;
+const MAX_QUEUED_SNAPSHOT_PARTS: usize = 64;
 
 /// The service with the three calls of `tikvpb.Tikv` between stores. All other calls are for
 /// clients.
@@ -60,7 +60,12 @@ pub fn check_receiver(metadata: &MetadataMap, me: u64) -> Result<(), Status> {
 impl<N: Neighbours> StoreService<N> {
     /// Creates the service. It passes the messages of other stores to the loop, until `stop`.
     pub fn new(neighbours: N, inputs: Inputs<N::Word>, stop: Stop) -> Self {
-        StoreService { neighbours, inputs, parts: Arc::new(Semaphore::new(PARTS)), stop }
+        StoreService {
+            neighbours,
+            inputs,
+            parts: Arc::new(Semaphore::new(MAX_QUEUED_SNAPSHOT_PARTS)),
+            stop,
+        }
     }
 
     /// Returns the service for tonic's server, with our limit for requests.

@@ -17,8 +17,8 @@ use crate::log_store::LogStore;
 use crate::{Error, Result};
 
 /// The time between two checks of the files, and between two steps of a shrink.
-const CHECK: Duration = Duration::from_secs(5);
-const PAUSE: Duration = Duration::from_millis(5);
+const FILE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+const PIECE_DELAY: Duration = Duration::from_millis(5);
 
 /// The disk space that a copy must leave free, in bytes, or half of the free space if that is less.
 /// A full disk would stop the store, but a store that refuses puts must still shrink its files.
@@ -51,7 +51,7 @@ impl Shrinker {
     pub fn of_data(kv: Engine) -> Result<Self> {
         Self::spawn(move |stop| {
             let (mut check, mut expiry) = (WasteCheck::default(), ExpiryCheck::default());
-            while sleep(stop, CHECK) {
+            while sleep(stop, FILE_CHECK_INTERVAL) {
                 remove_expired(&kv, &mut expiry, UnixSeconds::MAX, stop);
                 shrink(&kv, &mut check, stop);
             }
@@ -90,7 +90,7 @@ fn run(
 ) -> Result<()> {
     let (mut kv_check, mut log_check) = (WasteCheck::default(), WasteCheck::default());
     let mut expiry = ExpiryCheck::default();
-    while sleep(stop, CHECK) {
+    while sleep(stop, FILE_CHECK_INTERVAL) {
         remove_expired(kv, &mut expiry, confirmed(), stop);
         match log.reclaim()? {
             Some(table) => {
@@ -99,7 +99,7 @@ fn run(
             }
             None => log_check = WasteCheck::default(),
         }
-        if sleep(stop, PAUSE) {
+        if sleep(stop, PIECE_DELAY) {
             shrink(kv, &mut kv_check, stop);
         }
     }
@@ -113,7 +113,8 @@ fn remove_expired(
     confirmed: UnixSeconds,
     stop: &Receiver<()>,
 ) {
-    if let Err(error) = check.run(kv, SystemClock.now().min(confirmed), || sleep(stop, PAUSE)) {
+    if let Err(error) = check.run(kv, SystemClock.now().min(confirmed), || sleep(stop, PIECE_DELAY))
+    {
         tracing::warn!(%error, "could not remove expired values: will try again");
     }
 }
@@ -149,7 +150,7 @@ fn shrink_if_it_fits(
     let mut fits = true;
     engine.shrink(|| {
         fits = !engine.is_shrinking() || free_bytes().is_none_or(|free| free >= reserve);
-        fits && sleep(stop, PAUSE)
+        fits && sleep(stop, PIECE_DELAY)
     })?;
     Ok(fits)
 }

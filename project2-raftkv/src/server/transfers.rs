@@ -1,7 +1,8 @@
 //! The snapshots that the transport is sending, and those that it has sent recently.
 //!
 //! - A region's snapshot is never sent to a store while another one is on its way there.
-//! - A store gets [`AT_ONCE`] snapshots at a time. On a slow link, more would only delay the first.
+//! - A store gets [`MAX_SNAPSHOTS_PER_STORE`] snapshots at a time. On a slow link, more would only
+//!   delay the first.
 //! - A store may drop a snapshot, for example because its range is not free yet. Raft then sends it
 //!   again at once. So each repetition waits twice as long as the one before.
 
@@ -14,13 +15,13 @@ use tokio::sync::Semaphore;
 use crate::{RegionId, StoreId};
 
 /// The number of snapshots that are sent to one store at a time.
-const AT_ONCE: usize = 2;
+const MAX_SNAPSHOTS_PER_STORE: usize = 2;
 
 /// The first and the longest pause before a repetition.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(10));
 
 /// The time after which another snapshot no longer counts as a repetition.
-const FORGOTTEN: Duration = Duration::from_secs(5);
+const REPETITION_WINDOW: Duration = Duration::from_secs(5);
 
 struct Transfer {
     /// The time that it has waited because it is a repetition.
@@ -43,15 +44,17 @@ impl Transfers {
         region: u64,
         now: Instant,
     ) -> Option<(Duration, Arc<Semaphore>)> {
-        self.0.retain(|_, old| old.ended.is_none_or(|ended| now - ended < FORGOTTEN));
+        self.0.retain(|_, old| old.ended.is_none_or(|ended| now - ended < REPETITION_WINDOW));
         let pause = match self.0.get(&(to, region)) {
             None => Duration::ZERO,
             Some(Transfer { ended: None, .. }) => return None,
             Some(previous) => (previous.pause * 2).clamp(BACK_OFF.0, BACK_OFF.1),
         };
         let sibling = self.0.range((to, 0)..=(to, u64::MAX)).next();
-        let turns =
-            sibling.map_or_else(|| Semaphore::new(AT_ONCE).into(), |(_, s)| s.turns.clone());
+        let turns = sibling.map_or_else(
+            || Semaphore::new(MAX_SNAPSHOTS_PER_STORE).into(),
+            |(_, s)| s.turns.clone(),
+        );
         self.0.insert((to, region), Transfer { pause, ended: None, turns: turns.clone() });
         Some((pause, turns))
     }
@@ -84,7 +87,7 @@ mod tests {
             transfers.end(2, 7, now);
         }
         assert_eq!(pauses, [0, 100, 200, 400, 800, 1600, 3200, 6400, 10_000, 10_000]);
-        assert_eq!(transfers.begin(2, 7, now + FORGOTTEN).unwrap().0, Duration::ZERO);
+        assert_eq!(transfers.begin(2, 7, now + REPETITION_WINDOW).unwrap().0, Duration::ZERO);
     }
 
     #[test]

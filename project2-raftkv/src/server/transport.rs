@@ -33,7 +33,7 @@ use tonic::metadata::MetadataMap;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
-use super::endpoint::{PING, endpoint};
+use super::endpoint::{KEEPALIVE_INTERVAL, endpoint};
 use super::frames::Frames;
 use super::inputs::{Input, Inputs};
 use super::service::RECEIVER;
@@ -41,22 +41,22 @@ use super::transfers::Transfers;
 use crate::store::SnapStream;
 
 /// The maximum number of messages that wait for a store.
-const QUEUE: usize = 4096;
+const MAX_QUEUED_MESSAGES: usize = 4096;
 
 /// The maximum number of frames in transit to a store. [`Frames`] limits their size.
-const FRAMES: usize = 16;
+const MAX_INFLIGHT_FRAMES: usize = 16;
 
 /// The maximum number of a snapshot's chunks in transit.
-const CHUNKS: usize = 4;
+const MAX_INFLIGHT_CHUNKS: usize = 4;
 
 /// The first and the longest pause between two attempts to connect.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
 /// The time limit for connecting.
-const CONNECT: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A snapshot is given up after a whole interval of this length in which no chunk has left.
-const STALLED: Duration = Duration::from_secs(60);
+const SNAPSHOT_STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Identifies the stores to each other, before they exchange messages.
 pub trait Neighbours: Send + Sync + 'static {
@@ -168,7 +168,7 @@ impl<N: Neighbours> Transport<N> {
             self.queues.retain(|_, queue| !queue.is_closed());
         }
         self.queues.entry((to, lane)).or_insert_with(|| {
-            let (queue, waiting) = channel(QUEUE);
+            let (queue, waiting) = channel(MAX_QUEUED_MESSAGES);
             self.runtime.spawn(task(self.line.clone().deliver(to, Frames::new(waiting))));
             queue
         })
@@ -229,9 +229,9 @@ impl<N: Neighbours> Line<N> {
         let endpoint = self.neighbours.endpoint(&address);
         let endpoint = endpoint
             .map_err(|e| Status::invalid_argument(with_causes(&e)))?
-            .connect_timeout(CONNECT)
+            .connect_timeout(CONNECT_TIMEOUT)
             .tcp_nodelay(true)
-            .http2_keep_alive_interval(PING)
+            .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
             .keep_alive_timeout(patience);
         let failed = |e| Status::unavailable(format!("{address}: {}", with_causes(&e)));
         let channel = endpoint.connect().await.map_err(failed)?;
@@ -285,12 +285,12 @@ impl<N: Neighbours> Line<N> {
         waiting: &mut Frames,
         pause: &mut Duration,
     ) -> Result<(), Status> {
-        let mut client = self.connect(store, PING).await?;
+        let mut client = self.connect(store, KEEPALIVE_INTERVAL).await?;
         client.raft(self.on(store, tokio_stream::empty())).await?;
         *pause = BACK_OFF.0;
         self.tell(self.neighbours.admitted(store)).await;
 
-        let (frames, stream) = channel::<BatchRaftMessage>(FRAMES);
+        let (frames, stream) = channel::<BatchRaftMessage>(MAX_INFLIGHT_FRAMES);
         let call = client.batch_raft(self.on(store, ReceiverStream::new(stream)));
         tokio::pin!(call);
         let ended = || Status::unavailable("the stream ended");
@@ -309,8 +309,8 @@ impl<N: Neighbours> Line<N> {
 
     async fn send_snapshot(&self, to: u64, stream: SnapStream) -> Result<(), Status> {
         // On a slow link, a ping waits behind the chunks.
-        let mut client = self.connect(to, STALLED).await?;
-        let (chunks, outgoing) = channel(CHUNKS);
+        let mut client = self.connect(to, SNAPSHOT_STALL_TIMEOUT).await?;
+        let (chunks, outgoing) = channel(MAX_INFLIGHT_CHUNKS);
         let reading = tokio::task::spawn_blocking(move || -> crate::Result<()> {
             let first = SnapshotChunk { message: Some(stream.message), ..Default::default() };
             let mut parts = stream.source.parts();
@@ -335,7 +335,7 @@ impl<N: Neighbours> Line<N> {
         let call = client.snapshot(self.on(to, outgoing));
         tokio::pin!(call);
         loop {
-            match timeout(STALLED, &mut call).await {
+            match timeout(SNAPSHOT_STALL_TIMEOUT, &mut call).await {
                 Ok(answer) => break drop(answer?),
                 Err(_) if has_moved.swap(false, Ordering::Relaxed) => {}
                 Err(_) => {

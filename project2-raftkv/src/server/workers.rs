@@ -16,10 +16,10 @@ use crate::store::{KvWrite, LogWrite};
 
 /// The maximum number of waiting log writes. They are merged into one commit, so this limits memory
 /// and not speed.
-const LOG_QUEUE: usize = 64;
+const MAX_QUEUED_LOG_WRITES: usize = 64;
 
 /// The maximum number of waiting writes of data. The store requests one at a time.
-const KV_QUEUE: usize = 1;
+const MAX_QUEUED_KV_WRITES: usize = 1;
 
 /// The largest write of data that the loop does itself when it is idle, in bytes.
 const SMALL_BYTES: u64 = 16 << 10;
@@ -41,10 +41,10 @@ pub enum Done<J> {
 }
 
 /// The duration from which a commit is logged.
-const SLOW: Duration = Duration::from_millis(500);
+const SLOW_COMMIT_THRESHOLD: Duration = Duration::from_millis(500);
 
 fn report_if_slow(file: &str, took: Duration) {
-    if took >= SLOW {
+    if took >= SLOW_COMMIT_THRESHOLD {
         tracing::warn!(file, ?took, "a commit was slow: check whether the disk is overloaded");
     }
 }
@@ -62,7 +62,7 @@ pub fn log_writer<J: Send + 'static>(
     log: Arc<dyn LogStore>,
     done: UnboundedSender<Done<J>>,
 ) -> Result<SyncSender<LogWrite>> {
-    let (queue, incoming) = sync_channel(LOG_QUEUE);
+    let (queue, incoming) = sync_channel(MAX_QUEUED_LOG_WRITES);
     spawn("log writer", move || write_logs(&*log, &incoming, &done))?;
     Ok(queue)
 }
@@ -118,7 +118,7 @@ impl KvWriter {
     ) -> Result<Self> {
         let pace = Arc::new(SyncPace::new());
         let (engine, measured) = (kv.clone(), pace.clone());
-        let queue = worker("kv writer", KV_QUEUE, done, move |mut write: KvWrite| {
+        let queue = worker("kv writer", MAX_QUEUED_KV_WRITES, done, move |mut write: KvWrite| {
             let began = Instant::now();
             write.batch.simplify();
             let done = write.run(&engine);

@@ -41,7 +41,7 @@ pub struct Incoming {
     /// The index and term on the label.
     at: (Index, Term),
     /// The number of parts, which is known when the first one has arrived.
-    of: Option<u32>,
+    part_count: Option<u32>,
     parts: BTreeMap<u32, Known>,
     bytes: u64,
 }
@@ -53,7 +53,7 @@ impl Incoming {
         let snapshot = message.message.as_ref()?.snapshot.as_ref()?;
         let (metadata, _) = label(snapshot)?;
         let at = (metadata.index, metadata.term);
-        Some(Incoming { message, at, of: None, parts: BTreeMap::new(), bytes: 0 })
+        Some(Incoming { message, at, part_count: None, parts: BTreeMap::new(), bytes: 0 })
     }
 
     /// Returns the index and term of the snapshot.
@@ -76,7 +76,7 @@ impl Incoming {
         if !sane {
             return Received::Damaged;
         }
-        if *self.of.get_or_insert(part.of) != part.of {
+        if *self.part_count.get_or_insert(part.of) != part.of {
             return Received::Contradictory;
         }
         let len = part.body.len() as u64;

@@ -10,7 +10,7 @@
 use bytes::Bytes;
 use standalone::engine::{CfName, DATA_CFS};
 
-const HEADER: usize = 12;
+const HEADER_BYTES: usize = 12;
 
 /// A part that has arrived completely.
 #[derive(Debug, Clone, PartialEq)]
@@ -33,7 +33,7 @@ impl Part {
 
     /// Encodes the part for sending.
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(HEADER + self.body.len());
+        let mut bytes = Vec::with_capacity(HEADER_BYTES + self.body.len());
         for number in [self.number, self.of, self.crc] {
             bytes.extend(number.to_be_bytes());
         }
@@ -45,7 +45,7 @@ impl Part {
     pub fn decode(bytes: &Bytes) -> Option<Part> {
         let word = |at: usize| Some(u32::from_be_bytes(bytes.get(at..at + 4)?.try_into().ok()?));
         let (number, of, crc) = (word(0)?, word(4)?, word(8)?);
-        let body = bytes.slice(HEADER..);
+        let body = bytes.slice(HEADER_BYTES..);
         (number < of && crc32fast::hash(&body) == crc).then_some(Part { number, of, crc, body })
     }
 }

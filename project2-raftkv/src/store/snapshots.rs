@@ -20,7 +20,7 @@ use crate::{Result, keys};
 pub(super) struct Transfers {
     incoming: Option<Incoming>,
     /// The number of staged bytes of a snapshot that consensus has accepted.
-    staged: u64,
+    staged_bytes: u64,
     /// The current installation, and the changes of the log that follow it. It may still wait until
     /// the last parts are committed.
     restoring: Option<(Install, LogBatch)>,
@@ -29,7 +29,7 @@ pub(super) struct Transfers {
     /// For each receiver that has not reported yet, the ticks since its snapshot made progress.
     sent: BTreeMap<u64, u64>,
     /// The number of ticks since the built snapshot was last used.
-    held: u64,
+    unused_ticks: u64,
 }
 
 impl Store {
@@ -80,7 +80,7 @@ impl Store {
             Received::Waiting | Received::Damaged => self.transfers.incoming = Some(incoming),
             Received::Contradictory => self.forget_parts(),
             Received::Complete(message) => {
-                self.transfers.staged = incoming.bytes();
+                self.transfers.staged_bytes = incoming.bytes();
                 self.peer.step_snapshot(*message)?;
                 if !self.peer.node().has_snapshot() {
                     // Consensus did not need the snapshot.
@@ -94,7 +94,7 @@ impl Store {
 
     fn forget_parts(&mut self) {
         self.data.delete_range(CF_DEFAULT, keys::snapshot_parts(self.peer.region().id));
-        self.transfers.staged = 0;
+        self.transfers.staged_bytes = 0;
     }
 
     /// Requests the slow work of a round.
@@ -104,9 +104,9 @@ impl Store {
             self.outbox.push(Effect::Region(Box::new(RegionJob::Build { region, part_bytes })));
         }
         if let Some(Restore { install, then, .. }) = restore {
-            let (bytes, at_once) = (self.transfers.staged, self.config.install_at_once);
+            let (bytes, at_once) = (self.transfers.staged_bytes, self.config.install_at_once);
             let install = Install { at_once, bytes, ..install };
-            self.transfers.staged = 0;
+            self.transfers.staged_bytes = 0;
             self.transfers.restoring = Some((install, then));
             self.transfers.restore_waits = true;
         }
@@ -129,7 +129,7 @@ impl Store {
                 if let Err(error) = &source {
                     tracing::warn!(%error, "could not build a snapshot");
                 }
-                self.transfers.held = 0;
+                self.transfers.unused_ticks = 0;
                 self.peer.node_mut().storage_mut().built(source.ok());
                 Ok(())
             }
@@ -171,7 +171,7 @@ impl Store {
         match self.peer.node().storage().source(index) {
             Some(source) => {
                 self.transfers.sent.insert(to, 0);
-                self.transfers.held = 0;
+                self.transfers.unused_ticks = 0;
                 self.outbox.push(Effect::Stream(Box::new(SnapStream { message, source })));
             }
             // The built snapshot was dropped in the meantime. Consensus will request a new one.
@@ -205,8 +205,8 @@ impl Store {
             }
         }
         if self.peer.node().storage().holds_snapshot() && self.transfers.sent.is_empty() {
-            self.transfers.held += 1;
-            if self.transfers.held >= patience {
+            self.transfers.unused_ticks += 1;
+            if self.transfers.unused_ticks >= patience {
                 self.peer.node_mut().storage_mut().release_snapshot();
             }
         }

@@ -5,7 +5,7 @@ use raftkv::{Result, keys};
 use standalone::engine::{CF_DEFAULT, Durability, Engine, WriteBatch};
 
 /// The maximum number of keys that one transaction removes.
-const PIECE: u64 = 4096;
+const MAX_KEYS_PER_DELETION: u64 = 4096;
 
 /// Removes all data of a destroyed peer from the data engine, except its tombstone. The last piece
 /// is durable and removes the apply state. As long as the apply state exists, a restart must call
@@ -31,5 +31,5 @@ pub fn sweep(kv: &Engine, region: &Region) -> Result<()> {
     if region.region_epoch.is_none_or(|epoch| epoch.version == 0) {
         return Ok(());
     }
-    raftkv::region::clear(kv, region, PIECE)
+    raftkv::region::clear(kv, region, MAX_KEYS_PER_DELETION)
 }

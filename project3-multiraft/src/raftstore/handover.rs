@@ -11,7 +11,7 @@ use super::replica::Replica;
 use crate::membership::MembershipNode;
 
 /// Members whose logs differ by fewer entries count as equally good leaders.
-const SAME_LAG: u64 = 64;
+const LAG_TOLERANCE_ENTRIES: u64 = 64;
 
 impl<N: MembershipNode> MultiStore<N> {
     /// Begins to transfer all leaderships. Returns the number of regions that this store still
@@ -42,7 +42,10 @@ impl<N: MembershipNode> MultiStore<N> {
         for member in node.members().iter().filter(|m| m.id != replica.me.id && !m.learner) {
             let Some(peer) = replica.peer.address_of(member.id) else { continue };
             if self.silence_of(peer.store_id) <= self.config.raft.election_tick {
-                heirs.push((last_index.saturating_sub(member.match_index) / SAME_LAG, peer));
+                heirs.push((
+                    last_index.saturating_sub(member.match_index) / LAG_TOLERANCE_ENTRIES,
+                    peer,
+                ));
             }
         }
         // Spread the regions over the stores, and try another store after a failure.

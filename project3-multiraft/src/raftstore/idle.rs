@@ -35,11 +35,11 @@ use crate::membership::MembershipNode;
 pub(super) struct Sleep {
     asleep: bool,
     /// Ticks of the clock since the last event.
-    idle: u64,
+    idle_ticks: u64,
     /// On a leader that has asked for sleep: the members that have agreed.
     agreed: Option<BTreeSet<u64>>,
     /// The last index of the log at the previous tick.
-    seen: u64,
+    seen_last_index: u64,
     /// On a leader: the absent members, whose agreement it does not wait for.
     without: Vec<Member>,
 }
@@ -138,8 +138,9 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Handles a tick of a peer that is awake, and puts the region to sleep if it is idle.
     ///
     /// A tick counts as idle if the peer is quiet (`is_quiet`) and its log has not grown since the
-    /// last tick (`seen`). Any other tick resets the sleep state, except that `seen` is the last
-    /// index. A leader asks the other members (`MsgHibernateRequest`) if all of this is true:
+    /// last tick (`seen_last_index`). Any other tick resets the sleep state, except that this
+    /// field is the last index. A leader asks the other members (`MsgHibernateRequest`) if all of
+    /// this is true:
     ///
     /// - The region has been idle for `sleep_ticks`.
     /// - Every member's log matches the leader's.
@@ -154,19 +155,19 @@ impl<N: MembershipNode> MultiStore<N> {
         let after = self.config.sleep_ticks;
         let Some(replica) = self.replicas.get_mut(&region) else { return };
         let status = replica.peer.status();
-        if !is_quiet(replica) || status.last_index != replica.sleep.seen {
+        if !is_quiet(replica) || status.last_index != replica.sleep.seen_last_index {
             replica.wake();
-            replica.sleep.seen = status.last_index;
+            replica.sleep.seen_last_index = status.last_index;
             return;
         }
-        replica.sleep.idle += self.upkeep.clock.stride_ticks;
+        replica.sleep.idle_ticks += self.upkeep.clock.stride_ticks;
         // This tick may have sent a heartbeat, which wakes the members that had agreed.
         replica.sleep.agreed = None;
         let members = replica.peer.node().members();
         let all_match = members.iter().all(|member| member.match_index == status.last_index);
         let waits = replica.splitting.is_some() || replica.gc_proposed.is_some();
         let hands_over = replica.peer.node().transferee().is_some();
-        let idle = replica.sleep.idle >= after;
+        let idle = replica.sleep.idle_ticks >= after;
         if status.is_leader() && idle && all_match && !waits && !hands_over {
             replica.sleep.agreed = Some(BTreeSet::new());
             self.tell_members(region, ExtraMessageType::MsgHibernateRequest);

@@ -22,7 +22,7 @@ use crate::membership::MembershipNode;
 const SPLIT_TIMEOUT: u64 = 100;
 
 /// After a scan, the patrol pauses for one tick per this many bytes.
-const BYTES_PER_TICK: u64 = 50 << 10;
+const SCANNED_BYTES_PER_TICK: u64 = 50 << 10;
 
 /// Ticks between two rounds of the patrol.
 const ROUND_TICKS: u64 = 100;
@@ -36,18 +36,18 @@ pub(super) struct Scan {
     is_running: bool,
     /// The store's tick and the region's applied index when the scan was requested.
     tick: u64,
-    applied: u64,
+    applied_index: u64,
     /// The region's version, if it was too large and had no key to split at.
-    unsplittable: Option<u64>,
+    unsplittable_version: Option<u64>,
 }
 
 /// The position of the scans that take turns.
 #[derive(Debug, Default)]
 pub(super) struct ScanPosition {
     /// The lowest region id that this round has not looked at.
-    next: u64,
+    next_region_id: u64,
     /// The tick at which the patrol continues.
-    resumes_at: u64,
+    resume_tick: u64,
 }
 
 impl<N: MembershipNode> Replica<N> {
@@ -74,7 +74,7 @@ impl<N: MembershipNode> MultiStore<N> {
         if !replica.leads() {
             return;
         }
-        let is_unsplittable = replica.scan.unsplittable == Some(replica.version());
+        let is_unsplittable = replica.scan.unsplittable_version == Some(replica.version());
         // This is the size that a scan has found, or the region's share of it after a split.
         let is_overdue = !is_unsplittable && replica.size.saturating_sub(replica.grown) >= limit;
         // A scan takes time. So do not start one before the region has grown by a fraction.
@@ -98,7 +98,8 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Returns a region that this store leads, and that is too large but has no key to split at.
     #[cfg(feature = "server")]
     pub(super) fn unsplittable(&self) -> Option<u64> {
-        let is_stuck = |r: &Replica<N>| r.scan.unsplittable == Some(r.version()) && r.leads();
+        let is_stuck =
+            |r: &Replica<N>| r.scan.unsplittable_version == Some(r.version()) && r.leads();
         self.replicas.iter().find(|(_, replica)| is_stuck(replica)).map(|(&region, _)| region)
     }
 
@@ -111,31 +112,33 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Keeps the patrol from starting a scan in the next tick.
     #[cfg(feature = "server")]
     pub(super) fn postpone_patrol(&mut self) {
-        let resumes_at = &mut self.upkeep.scan_position.resumes_at;
+        let resumes_at = &mut self.upkeep.scan_position.resume_tick;
         *resumes_at = (self.ticks + 2).max(*resumes_at);
     }
 
     /// Measures the next region whose size may be outdated, if it is time.
     pub(super) fn tick_patrol(&mut self) {
-        if self.ticks < self.upkeep.scan_position.resumes_at {
+        if self.ticks < self.upkeep.scan_position.resume_tick {
             return;
         }
         let is_outdated = |replica: &Replica<N>| {
-            let Scan { is_running, tick, applied, .. } = replica.scan;
+            let Scan { is_running, tick, applied_index: applied, .. } = replica.scan;
             let is_stale = applied != replica.peer.applied() || self.ticks - tick > FRESH_TICKS;
             replica.leads() && !is_running && replica.splitting.is_none() && is_stale
         };
-        let mut rest = self.replicas.range(self.upkeep.scan_position.next..);
+        let mut rest = self.replicas.range(self.upkeep.scan_position.next_region_id..);
         match rest.find(|(_, replica)| is_outdated(replica)) {
             Some((&region, _)) => {
                 // The result of the scan sets the time.
-                self.upkeep.scan_position =
-                    ScanPosition { next: region.saturating_add(1), resumes_at: u64::MAX };
+                self.upkeep.scan_position = ScanPosition {
+                    next_region_id: region.saturating_add(1),
+                    resume_tick: u64::MAX,
+                };
                 self.measure(region, self.config.split_bytes);
             }
             None => {
                 self.upkeep.scan_position =
-                    ScanPosition { next: 0, resumes_at: self.ticks + ROUND_TICKS }
+                    ScanPosition { next_region_id: 0, resume_tick: self.ticks + ROUND_TICKS }
             }
         }
     }
@@ -146,7 +149,7 @@ impl<N: MembershipNode> MultiStore<N> {
         if std::mem::replace(&mut replica.scan.is_running, true) {
             return;
         }
-        (replica.scan.tick, replica.scan.applied) = (self.ticks, replica.peer.applied());
+        (replica.scan.tick, replica.scan.applied_index) = (self.ticks, replica.peer.applied());
         replica.splitting = Some(0);
         replica.grown = 0;
         let region = replica.region().clone();
@@ -156,7 +159,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Handles the measured size of a region, and prepares a split if the region is too large.
     pub(super) fn measured(&mut self, region: &Region, measured: Measured) {
-        self.upkeep.scan_position.resumes_at = self.ticks + measured.size / BYTES_PER_TICK;
+        self.upkeep.scan_position.resume_tick = self.ticks + measured.size / SCANNED_BYTES_PER_TICK;
         let Some(replica) = self.replicas.get_mut(&region.id) else { return };
         (replica.splitting, replica.scan.is_running) = (None, false);
         let version = replica.version();
@@ -165,7 +168,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
         replica.size = measured.size + replica.grown;
         let is_unsplittable = measured.middle.is_none() && measured.size >= self.config.split_bytes;
-        replica.scan.unsplittable = is_unsplittable.then_some(version);
+        replica.scan.unsplittable_version = is_unsplittable.then_some(version);
         if let Some(middle) = measured.middle {
             self.ask_for_split(region.id, vec![middle.into()]);
         }

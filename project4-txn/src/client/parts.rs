@@ -15,7 +15,7 @@ const PART_BYTES: usize = 256 << 10;
 
 /// The size of a key's changes without the key itself, in bytes: a short value, timestamps, and
 /// framing.
-const PER_KEY: usize = 512;
+const KEY_OVERHEAD_BYTES: usize = 512;
 
 const _: () = assert!(PART_BYTES <= MAX_BATCH_LEN, "every store takes a part");
 
@@ -47,6 +47,6 @@ impl Client {
         } else {
             0
         };
-        4 * key.len() + written + PER_KEY
+        4 * key.len() + written + KEY_OVERHEAD_BYTES
     }
 }

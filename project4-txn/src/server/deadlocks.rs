@@ -22,10 +22,10 @@ use tonic::transport::Channel;
 use crate::lock_wait::LockWaits;
 
 /// The time between two searches. A search runs only if a request has waited at least this long.
-const EVERY: Duration = Duration::from_millis(150);
+const SEARCH_INTERVAL: Duration = Duration::from_millis(150);
 
 /// The time limit for one call.
-const CALL: Duration = Duration::from_millis(500);
+const CALL_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The other stores, by their ids.
 type Stores = BTreeMap<u64, Other>;
@@ -39,7 +39,7 @@ struct Other {
 
 /// Breaks the cycles whose youngest transaction waits on the store `me`, until it stops.
 pub(super) async fn detect(waits: LockWaits, pd: Pd, me: u64, stop: Stop) {
-    let (mut beats, mut stores, mut mark) = (stop.beats(EVERY), Stores::new(), 0);
+    let (mut beats, mut stores, mut mark) = (stop.beats(SEARCH_INTERVAL), Stores::new(), 0);
     while beats.wait().await {
         let is_slow = waits.waits_since(mark);
         mark = waits.mark();
@@ -64,7 +64,7 @@ pub(super) async fn detect(waits: LockWaits, pd: Pd, me: u64, stop: Stop) {
 async fn list(pd: &Pd) -> Option<Vec<Store>> {
     let ask = GetAllStoresRequest { header: Some(pd.header()), exclude_tombstone_stores: true };
     let asking = pd.call(async |client| client.get_all_stores(ask).await);
-    Some(timeout(CALL, asking).await.ok()?.ok()?.stores)
+    Some(timeout(CALL_TIMEOUT, asking).await.ok()?.ok()?.stores)
 }
 
 /// Replaces the stores with the listed ones. A store that has not moved keeps its connection.
@@ -80,7 +80,7 @@ fn update(stores: &mut Stores, listed: impl Iterator<Item = Store>, pd: &Pd) {
 }
 
 fn connect(pd: &Pd, address: &str) -> Option<TikvClient<Channel>> {
-    let channel = pd.endpoint(address).ok()?.connect_timeout(CALL).connect_lazy();
+    let channel = pd.endpoint(address).ok()?.connect_timeout(CALL_TIMEOUT).connect_lazy();
     Some(TikvClient::new(channel).max_decoding_message_size(MAX_REQUEST_LEN))
 }
 
@@ -90,7 +90,7 @@ impl Other {
         let peer = Some(Peer { store_id, ..Default::default() });
         let context = Some(Context { cluster_id: pd.cluster(), peer, ..Default::default() });
         let asking = self.client.get_lock_wait_info(GetLockWaitInfoRequest { context });
-        let answer = timeout(CALL, asking).await.ok()?.ok()?.into_inner();
+        let answer = timeout(CALL_TIMEOUT, asking).await.ok()?.ok()?.into_inner();
         let refusal = answer.region_error.filter(|error| error.store_not_match.is_some());
         if let Some(refusal) = &refusal {
             if !self.is_misdirected {

@@ -26,7 +26,7 @@ use crate::{Concurrency, Result, TimeStamp, TxnApi, commands};
 type LeaderTerm = u64;
 
 /// The interval between two reads of the scheduler's safe point.
-const EVERY: Duration = Duration::from_secs(5);
+const SAFE_POINT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Collects garbage until the store stops.
 pub(super) async fn collect<S: Storage>(
@@ -36,7 +36,7 @@ pub(super) async fn collect<S: Storage>(
     pd: Pd,
     stop: Stop,
 ) {
-    let mut beats = stop.beats(EVERY);
+    let mut beats = stop.beats(SAFE_POINT_POLL_INTERVAL);
     while beats.wait().await {
         let safe_point = match safe_point(&pd).await {
             Ok(safe_point) => safe_point,

@@ -26,12 +26,12 @@ use standalone::server::{Stop, SystemClock};
 use tokio::time::sleep;
 
 use super::last_timestamp::LastTimestamp;
-use super::leaderships::{PAUSE, timestamp};
+use super::leaderships::{RETRY_INTERVAL, timestamp};
 use crate::concurrency::{HorizonFuture, Oracle};
 use crate::{Concurrency, TimeStamp};
 
 /// The interval between two regular requests for the oracle's time.
-const EVERY: Duration = Duration::from_secs(1);
+const ORACLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The margin for differences between clocks, in milliseconds.
 const SLACK_MS: u64 = 10_000;
@@ -45,7 +45,7 @@ fn horizon_at(millis: u64) -> TimeStamp {
 /// The oracle's time, and the moment at which it was known.
 #[derive(Clone, Copy)]
 struct LastAnswer {
-    millis: u64,
+    physical_ms: u64,
     // A real clock, which runs at the same speed as the oracle's.
     since: Instant,
 }
@@ -54,18 +54,18 @@ impl LastAnswer {
     /// Returns the horizon for an oracle whose time has not jumped since this answer.
     fn horizon(self) -> TimeStamp {
         let passed = u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX);
-        horizon_at(self.millis.saturating_add(passed))
+        horizon_at(self.physical_ms.saturating_add(passed))
     }
 }
 
 /// Raises the horizon regularly until the store stops.
 pub(super) async fn follow(concurrency: Concurrency, pd: Pd, mut seen: LastTimestamp, stop: Stop) {
-    let mut beats = stop.beats(EVERY);
+    let mut beats = stop.beats(ORACLE_POLL_INTERVAL);
     let mut last = None;
     while beats.wait().await {
         seen.report(&pd).await;
         if let Ok(ts) = timestamp(&pd).await {
-            last = Some(LastAnswer { millis: ts.physical(), since: Instant::now() });
+            last = Some(LastAnswer { physical_ms: ts.physical(), since: Instant::now() });
             seen.note(ts).await;
         }
         if let Some(answer) = last {
@@ -83,7 +83,7 @@ impl Oracle for Pd {
                     Ok(ts) => return horizon_at(ts.physical()),
                     Err(status) => tracing::debug!(error = status.message(), "no timestamp yet"),
                 }
-                sleep(PAUSE).await;
+                sleep(RETRY_INTERVAL).await;
             }
         })
     }
@@ -99,7 +99,7 @@ impl<S: Storage> Oracle for Ledger<S> {
                     Ok(bound) => return horizon_at(bound.max(SystemClock.unix_millis())),
                     Err(error) => tracing::debug!(%error, "cannot read the oracle's bound"),
                 }
-                sleep(PAUSE).await;
+                sleep(RETRY_INTERVAL).await;
             }
         })
     }

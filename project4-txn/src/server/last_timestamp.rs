@@ -26,7 +26,7 @@ use crate::TimeStamp;
 const FILE: &str = "timestamp";
 
 /// The minimum difference between the saved timestamp and the next one to save, in milliseconds.
-const SAVE_EVERY: u64 = 2_000;
+const SAVE_INTERVAL_MS: u64 = 2_000;
 
 /// The largest timestamp that the scheduler gave to this store, and the saved one.
 pub(super) struct LastTimestamp {
@@ -75,7 +75,7 @@ impl LastTimestamp {
     /// two seconds older.
     pub(super) async fn note(&mut self, ts: TimeStamp) {
         self.largest = self.largest.max(ts);
-        if self.largest.physical() < self.saved.physical() + SAVE_EVERY {
+        if self.largest.physical() < self.saved.physical() + SAVE_INTERVAL_MS {
             return;
         }
         let (path, largest) = (self.data.join(FILE), self.largest);

@@ -24,10 +24,10 @@ use tonic::Status;
 use crate::{Concurrency, TimeStamp};
 
 /// The time between two attempts to get a timestamp.
-pub(super) const PAUSE: Duration = Duration::from_millis(100);
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The time limit for one attempt.
-const TIMEOUT: Duration = Duration::from_secs(2);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The regions that a store leads. Clones share the state.
 #[derive(Clone)]
@@ -88,7 +88,7 @@ impl Leaderships {
                         Ok(ts) => break ts,
                         Err(status) => tracing::debug!(error = status.message(), "cannot sync yet"),
                     }
-                    sleep(PAUSE).await;
+                    sleep(RETRY_INTERVAL).await;
                 };
                 for (region, term) in fresh {
                     self.concurrency.sync(region, term, ts);
@@ -140,7 +140,7 @@ pub(super) async fn safe_point(pd: &Pd) -> Result<TimeStamp, Status> {
     let ask = GetGcSafePointRequest { header: Some(pd.header()) };
     let asking = pd.call(async |client| client.get_gc_safe_point(ask).await);
     let late = |_| Status::deadline_exceeded("the scheduler does not answer");
-    Ok(timeout(TIMEOUT, asking).await.map_err(late)??.safe_point.into())
+    Ok(timeout(ATTEMPT_TIMEOUT, asking).await.map_err(late)??.safe_point.into())
 }
 
 /// Returns a timestamp that is larger than all that were issued before this call.
@@ -158,6 +158,6 @@ pub async fn timestamp(pd: &Pd) -> Result<TimeStamp, Status> {
         })
     };
     let late = |_| Status::deadline_exceeded("the scheduler does not answer");
-    let ts = timeout(TIMEOUT, pd.with_this_leader(asking)).await.map_err(late)??;
+    let ts = timeout(ATTEMPT_TIMEOUT, pd.with_this_leader(asking)).await.map_err(late)??;
     Ok(TimeStamp::new((ts.physical.cast_unsigned() << 18) + ts.logical.cast_unsigned()))
 }

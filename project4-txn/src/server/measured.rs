@@ -57,7 +57,7 @@ const WRITES: [(&str, &str); 21] = [
 ];
 
 /// Stores send this call to each other. It counts neither as a read nor as a write.
-const LOCK_WAITS: (&str, &str) = ("/tikvpb.Tikv/GetLockWaitInfo", "get_lock_wait_info");
+const LOCK_WAIT_INFO_CALL: (&str, &str) = ("/tikvpb.Tikv/GetLockWaitInfo", "get_lock_wait_info");
 
 /// Returns true if calls with this label may write.
 pub fn writes(label: &str) -> bool {
@@ -134,8 +134,11 @@ impl<S: Clients> Service<http::Request<Body>> for Measured<S> {
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let path = request.uri().path();
-        let known =
-            READS.iter().chain(&WRITES).chain([&LOCK_WAITS]).find(|(known, _)| *known == path);
+        let known = READS
+            .iter()
+            .chain(&WRITES)
+            .chain([&LOCK_WAIT_INFO_CALL])
+            .find(|(known, _)| *known == path);
         let times = known.map(|(_, label)| self.times.with_label_values(&[*label]));
         let answer = self.service.call(request);
         let Some(times) = times else { return Box::pin(answer) };

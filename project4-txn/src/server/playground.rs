@@ -21,13 +21,13 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Watch, start_store_with_options};
 
 /// The maximum time for which the files of a stopped store stay in use.
-const CLOSING: Duration = Duration::from_secs(3);
+const FILE_RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The maximum time that an order waits for the scheduler to have a leader.
-const ELECTION: Duration = Duration::from_secs(5);
+const PD_LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The maximum number of stores in a playground.
-const MOST: usize = 9;
+const MAX_STORES: usize = 9;
 
 /// The configuration of a [`Playground`].
 #[derive(Debug, Clone)]
@@ -104,7 +104,7 @@ pub struct Playground {
     status_addrs: Vec<String>,
     places: Vec<Place>,
     /// The number of folders in use, with those of removed stores.
-    folders: usize,
+    folder_count: usize,
 }
 
 impl Playground {
@@ -161,7 +161,7 @@ impl Playground {
         let schedulers = schedulers.map_err(|error| rename_flag(error, "--addr", "--pd-addr"))?;
         let places = Vec::new();
         let mut playground =
-            Playground { config, schedulers, store_pages, status_addrs, places, folders: 0 };
+            Playground { config, schedulers, store_pages, status_addrs, places, folder_count: 0 };
         if let Err(error) = playground.open_all(count).await {
             playground.shutdown().await;
             return Err(error);
@@ -180,7 +180,9 @@ impl Playground {
         for n in 1..=count {
             match self.open().await {
                 Ok(_) => {}
-                Err(error) if error.downcast_ref().is_some_and(is_removed) => self.folders += 1,
+                Err(error) if error.downcast_ref().is_some_and(is_removed) => {
+                    self.folder_count += 1
+                }
                 Err(error) => return Err(format!("the folder store-{n}: {error}").into()),
             }
         }
@@ -189,14 +191,14 @@ impl Playground {
 
     /// Starts the next store and returns its id.
     async fn open(&mut self) -> Result<u64, AnyError> {
-        let status_addr = self.status_addrs.get(self.folders);
+        let status_addr = self.status_addrs.get(self.folder_count);
         let settings = Settings {
             status_addr: status_addr.map_or("127.0.0.1:0", String::as_str).into(),
             scheduler: self.schedulers.addrs(),
-            addr: self.config.addr(self.folders),
+            addr: self.config.addr(self.folder_count),
             cache_bytes: self.config.cache_bytes,
             links: self.config.links.clone(),
-            ..Settings::new(self.config.folder(self.folders))
+            ..Settings::new(self.config.folder(self.folder_count))
         };
         let server = start_store(&settings, self.store_pages).await;
         let server = server.map_err(|e| rename_flag(e, "--status-addr", "--store-status-addr"))?;
@@ -205,7 +207,7 @@ impl Playground {
         let settings = Settings { addr, status_addr, ..settings };
         let slot = Slot { id: server.id(), state: State::Runs };
         self.places.push(Place { slot, settings, server: Some(server) });
-        self.folders += 1;
+        self.folder_count += 1;
         Ok(slot.id)
     }
 
@@ -237,7 +239,10 @@ impl Playground {
     /// A starting store waits for a leader, and would hold up the order that brings one back.
     async fn require_leader(&self) -> Result<(), String> {
         let none = "the scheduler has no leader: first run `tinykv ctl start-scheduler ADDRESS`";
-        timeout(ELECTION, Pd::connect(&self.schedulers.addrs())).await.map_err(|_| none)?.map(drop)
+        timeout(PD_LEADER_TIMEOUT, Pd::connect(&self.schedulers.addrs()))
+            .await
+            .map_err(|_| none)?
+            .map(drop)
     }
 
     /// Ends removed stores, and replaces removed members that were started. Call this regularly.
@@ -287,12 +292,12 @@ impl Playground {
             return Err(format!("store {id} is already running"));
         }
         // Threads of the previous run may still be closing their files.
-        let deadline = Instant::now() + CLOSING;
+        let deadline = Instant::now() + FILE_RELEASE_TIMEOUT;
         let server = loop {
             match start_store(&place.settings, pages).await {
                 Ok(server) => break server,
                 Err(error) if Instant::now() >= deadline => return Err(error.to_string()),
-                Err(_) => sleep(CLOSING / 10).await,
+                Err(_) => sleep(FILE_RELEASE_TIMEOUT / 10).await,
             }
         };
         place.server = Some(server);
@@ -305,8 +310,8 @@ impl Playground {
     /// # Errors
     /// The playground already has nine stores, or the store cannot be started.
     pub async fn add_store(&mut self) -> Result<u64, String> {
-        if self.places.len() >= MOST {
-            return Err(format!("cannot add a store: a playground has at most {MOST}"));
+        if self.places.len() >= MAX_STORES {
+            return Err(format!("cannot add a store: a playground has at most {MAX_STORES}"));
         }
         self.require_leader().await?;
         self.open().await.map_err(|error| error.to_string())

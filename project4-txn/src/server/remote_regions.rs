@@ -24,18 +24,18 @@ use crate::api::{Asking, Elsewhere};
 use crate::mvcc::key::{decode, encode};
 
 /// The time between two attempts.
-const PAUSE: Duration = Duration::from_millis(50);
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The time limits for connecting and for one call.
-const CONNECT: Duration = Duration::from_millis(500);
-const CALL: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
+const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The time limit for deleting a range in one region, with all attempts.
-const DELETE: Duration = Duration::from_secs(20);
+const DELETE_RANGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The maximum number of keys in one call. The response repeats each key and its primary. With this
 /// limit, it never exceeds this client's maximum message size, however long the keys are.
-const KEYS: usize = MAX_REQUEST_LEN / (2 * MAX_KEY_LEN + 256);
+const MAX_KEYS_PER_CALL: usize = MAX_REQUEST_LEN / (2 * MAX_KEY_LEN + 256);
 
 /// Access to all regions, including those of this store.
 #[derive(Clone)]
@@ -67,7 +67,7 @@ impl AllRegions {
         let store = self.pd.call(async |client| client.get_store(ask).await).await?.store;
         let address = store.unwrap_or_default().address;
         let away = |error: tonic::transport::Error| Status::unavailable(error.to_string());
-        let endpoint = self.pd.endpoint(&address).map_err(away)?.connect_timeout(CONNECT);
+        let endpoint = self.pd.endpoint(&address).map_err(away)?.connect_timeout(CONNECT_TIMEOUT);
         let channel = endpoint.timeout(limit).connect().await.map_err(away)?;
         let store = TikvClient::new(channel).max_decoding_message_size(MAX_REQUEST_LEN);
         let context = Some(Context {
@@ -81,16 +81,16 @@ impl AllRegions {
     }
 
     /// Sends CheckSecondaryLocks to the region of the first key, for the keys that belong to this
-    /// region, up to [`KEYS`]. Returns the number of these keys and the response.
+    /// region, up to [`MAX_KEYS_PER_CALL`]. Returns the number of these keys and the response.
     async fn check_first(
         &self,
         start_version: u64,
         keys: &[Vec<u8>],
     ) -> Result<(usize, CheckSecondaryLocksResponse), Status> {
         let first = keys.first().map(Vec::as_slice).unwrap_or_default();
-        let Leader { mut store, context, region } = self.leader(first, CALL).await?;
+        let Leader { mut store, context, region } = self.leader(first, CALL_TIMEOUT).await?;
         let end = &region.end_key[..];
-        let keys = &keys[..keys.len().min(KEYS)];
+        let keys = &keys[..keys.len().min(MAX_KEYS_PER_CALL)];
         let count = keys.partition_point(|key| end.is_empty() || &encode(key)[..] < end);
         let keys = keys[..count].iter().map(|key| key.clone().into()).collect();
         let request = CheckSecondaryLocksRequest { context, keys, start_version };
@@ -108,7 +108,7 @@ impl AllRegions {
         start_version: u64,
         key: &[u8],
     ) -> Result<Option<KeyError>, Status> {
-        let Leader { mut store, context, .. } = self.leader(key, CALL).await?;
+        let Leader { mut store, context, .. } = self.leader(key, CALL_TIMEOUT).await?;
         let keys = vec![key.to_vec().into()];
         let request = BatchRollbackRequest { context, start_version, keys };
         let answer = store.kv_batch_rollback(request).await?.into_inner();
@@ -124,11 +124,13 @@ impl AllRegions {
     pub(super) async fn delete_range(&self, start: &[u8], end: &[u8]) -> Result<(), String> {
         let mut from = start.to_vec();
         while end.is_empty() || from[..] < *end {
-            let deleted = timeout(DELETE, insist(|| self.delete_first(&from, end))).await;
+            let deleted =
+                timeout(DELETE_RANGE_TIMEOUT, insist(|| self.delete_first(&from, end))).await;
             let (region, refusal) = deleted.map_err(|_| {
                 let at = from.escape_ascii();
                 format!(
-                    "the region of {at} has not answered for {DELETE:?}: send the request again"
+                    "the region of {at} has not answered for {DELETE_RANGE_TIMEOUT:?}: send the \
+                     request again"
                 )
             })?;
             if !refusal.is_empty() {
@@ -145,7 +147,8 @@ impl AllRegions {
     /// Deletes the part of a range in the region of `start`. Returns that region, and the `error` of
     /// its answer.
     async fn delete_first(&self, start: &[u8], end: &[u8]) -> Result<(Region, String), Status> {
-        let Leader { mut store, context, region } = self.leader(start, DELETE).await?;
+        let Leader { mut store, context, region } =
+            self.leader(start, DELETE_RANGE_TIMEOUT).await?;
         let (start_key, end_key) = (start.to_vec().into(), end.to_vec().into());
         let request = DeleteRangeRequest { context, start_key, end_key, notify_only: false };
         let answer = store.kv_delete_range(request).await?.into_inner();
@@ -166,7 +169,7 @@ async fn insist<T, F: Future<Output = Result<T, Status>>>(mut ask: impl FnMut() 
             Ok(answer) => return answer,
             Err(status) => tracing::debug!(error = status.message(), "call to a region failed"),
         }
-        sleep(PAUSE).await;
+        sleep(RETRY_INTERVAL).await;
     }
 }
 

@@ -38,7 +38,7 @@ pub struct Config {
 }
 
 /// The interval between two reads of PD's safe point.
-const SAFE_POINT_EVERY: Duration = Duration::from_secs(1);
+const SAFE_POINT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Learns the safe point that PD has saved.
 async fn learn_safe_point<S: Storage>(ledger: &Ledger<S>, concurrency: &Concurrency) -> Result<()> {
@@ -54,7 +54,7 @@ async fn learn_safe_point<S: Storage>(ledger: &Ledger<S>, concurrency: &Concurre
 
 /// Follows PD's safe point until the server stops.
 async fn follow_safe_point<S: Storage>(ledger: Ledger<S>, concurrency: Concurrency, stop: Stop) {
-    let mut beats = stop.beats(SAFE_POINT_EVERY);
+    let mut beats = stop.beats(SAFE_POINT_POLL_INTERVAL);
     while beats.wait().await {
         if let Err(error) = learn_safe_point(&ledger, &concurrency).await {
             tracing::debug!(%error, "cannot read the safe point");
@@ -64,7 +64,7 @@ async fn follow_safe_point<S: Storage>(ledger: Ledger<S>, concurrency: Concurren
 
 /// Collects garbage up to the known safe point, until the server stops.
 async fn collect<S: Storage>(mut sweeper: Sweeper<S>, concurrency: Concurrency, stop: Stop) {
-    let mut beats = stop.clone().beats(SAFE_POINT_EVERY);
+    let mut beats = stop.clone().beats(SAFE_POINT_POLL_INTERVAL);
     while beats.wait().await {
         // The first region has all data.
         tokio::select! {

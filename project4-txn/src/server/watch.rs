@@ -21,11 +21,11 @@ use crate::{TimeStamp, TxnApi};
 
 /// The maximum age of the lock count. Each count reads the regions that the store leads, which
 /// keeps them awake.
-const COUNTED: Duration = Duration::from_secs(5);
+const MAX_LOCK_COUNT_AGE: Duration = Duration::from_secs(5);
 
 /// The maximum number of regions to count, and of locks in each region.
-const REGIONS: usize = 64;
-const LOCKS: u32 = 256;
+const MAX_COUNTED_REGIONS: usize = 64;
+const MAX_COUNTED_LOCKS_PER_REGION: u32 = 256;
 
 /// Access to the state of a running store. Clones refer to the same store.
 #[derive(Clone)]
@@ -73,7 +73,7 @@ impl Watch {
         }
         let known = *self.counted.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((at, count)) = known
-            && at.elapsed() < COUNTED
+            && at.elapsed() < MAX_LOCK_COUNT_AGE
         {
             return count;
         }
@@ -82,14 +82,14 @@ impl Watch {
         // A scan raises `max_ts`, which must not run ahead of the scheduler's clock. Expired locks
         // are older than this limit anyway.
         let max_version = now.saturating_sub(1_000) << 18;
-        for view in self.leaderships.all().iter().take(REGIONS) {
+        for view in self.leaderships.all().iter().take(MAX_COUNTED_REGIONS) {
             let Ok((start, end)) = bounds(&view.region) else { continue };
             let ask = ScanLockRequest {
                 context: Some(context(view)),
                 max_version,
                 start_key: start.into(),
                 end_key: end.into(),
-                limit: LOCKS,
+                limit: MAX_COUNTED_LOCKS_PER_REGION,
             };
             // Skip a region that cannot be read now; the next count may include it.
             let Ok(answer) = self.txn.kv_scan_lock(ask).await else { continue };

@@ -21,11 +21,11 @@ use crate::{Error, Result, TimeStamp, TxnApi};
 
 /// The time for which an answer waits for a missing primary, in milliseconds. The Rust client gives
 /// up after ten answers and 1.5 s of its own pauses. With these waits, it outlasts the grace.
-const HOLD_MS: u64 = 400;
+const MISSING_PRIMARY_WAIT_MS: u64 = 400;
 
 /// The maximum number of transactions with a missing primary that a store remembers. It forgets the
 /// one that was first asked about, whose grace then starts again.
-const REMEMBERED: usize = 4096;
+const MAX_REMEMBERED_TXNS: usize = 4096;
 
 /// The time of the first question about each missing primary, in milliseconds, by the transaction's
 /// `start_ts`. Clones share the map.
@@ -39,7 +39,7 @@ impl FirstAsked {
     /// Notes a question at the time `now`, and returns the time of the first one.
     fn note(&self, start_ts: u64, now: u64) -> u64 {
         let mut times = self.times.lock().unwrap_or_else(PoisonError::into_inner);
-        if times.len() >= REMEMBERED && !times.contains_key(&start_ts) {
+        if times.len() >= MAX_REMEMBERED_TXNS && !times.contains_key(&start_ts) {
             let oldest = times.iter().min_by_key(|(_, time)| **time).map(|(txn, _)| *txn);
             times.remove(&oldest.unwrap_or_default());
         }
@@ -78,7 +78,7 @@ impl<S: Storage> TxnApi<S> {
         }
         // The primary of a young transaction is about to arrive, so its reader should not wait long.
         if !commands::is_young(&request) {
-            timer.sleep(HOLD_MS).await;
+            timer.sleep(MISSING_PRIMARY_WAIT_MS).await;
         }
         let mut alive = commands::not_there_yet(&request);
         alive.lock_ttl =

@@ -21,10 +21,10 @@ use crate::Error;
 
 /// The unit of a checksum in bytes. redb's pages are multiples of it. Only the file's header is
 /// shorter. It has a checksum of its own, and is read only at the start.
-const BLOCK: usize = 4096;
+const BLOCK_BYTES: usize = 4096;
 
 /// Stands for the checksum of a block that was neither read nor written yet.
-const UNKNOWN: u32 = 0;
+const UNKNOWN_CHECKSUM: u32 = 0;
 
 /// The first damaged page, failed write or failed sync in any file of an engine.
 pub(in crate::engine) type Damage = Arc<OnceLock<Error>>;
@@ -38,7 +38,7 @@ pub(in crate::engine) struct Checksums {
     /// True until the copy of a shrink has replaced its original.
     is_copy: AtomicBool,
     /// The length in bytes from which the checksums are saved.
-    large: u64,
+    min_saved_bytes: u64,
     /// `None` until the database is open, and after it was replaced. Locked before `known`.
     saved: Mutex<Option<Saved>>,
     known: Mutex<Known>,
@@ -48,7 +48,7 @@ pub(in crate::engine) struct Checksums {
 struct Known {
     by_block: Vec<u32>,
     /// The checksum of the last header.
-    header: u32,
+    header_checksum: u32,
     /// The blocks that were written since then.
     changed: Vec<Entry>,
 }
@@ -59,41 +59,45 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Returns the checksum of the file's first block, which has zeros after these bytes.
 fn of_header(header: &[u8]) -> u32 {
-    crc32fast::hash(&[header, &[0; BLOCK][header.len().min(BLOCK)..]].concat())
+    crc32fast::hash(&[header, &[0; BLOCK_BYTES][header.len().min(BLOCK_BYTES)..]].concat())
 }
 
 /// Returns the number of blocks that a file with this header has at least. The header has the
 /// number of pages in a full region of redb, the number of full regions, and the remaining pages.
-fn blocks_named_in(header: &[u8; BLOCK]) -> u64 {
+fn blocks_named_in(header: &[u8; BLOCK_BYTES]) -> u64 {
     let word = |n: usize| u64::from(u32::from_le_bytes(header.as_chunks().0[n]));
     1 + word(5) * word(6) + word(7)
 }
 
 /// Returns the number and the checksum of each block in these bytes of the file.
 fn blocks(offset: u64, bytes: &[u8]) -> impl Iterator<Item = Entry> {
-    let first = u32::try_from(offset / BLOCK as u64).expect("a file has less than 16 TiB");
-    let is_whole = offset.is_multiple_of(BLOCK as u64) && bytes.len().is_multiple_of(BLOCK);
-    assert!(is_whole || (first == 0 && bytes.len() < BLOCK), "redb reads and writes whole pages");
-    let checksum = |block| crc32fast::hash(block).max(UNKNOWN + 1);
-    (first..).zip(bytes.chunks_exact(BLOCK).map(checksum))
+    let first = u32::try_from(offset / BLOCK_BYTES as u64).expect("a file has less than 16 TiB");
+    let is_whole =
+        offset.is_multiple_of(BLOCK_BYTES as u64) && bytes.len().is_multiple_of(BLOCK_BYTES);
+    assert!(
+        is_whole || (first == 0 && bytes.len() < BLOCK_BYTES),
+        "redb reads and writes whole pages"
+    );
+    let checksum = |block| crc32fast::hash(block).max(UNKNOWN_CHECKSUM + 1);
+    (first..).zip(bytes.chunks_exact(BLOCK_BYTES).map(checksum))
 }
 
 /// Returns the place of a block's checksum.
 fn slot(by_block: &mut Vec<u32>, block: u32) -> &mut u32 {
     let block = block as usize;
     if block >= by_block.len() {
-        by_block.resize(block + 1, UNKNOWN);
+        by_block.resize(block + 1, UNKNOWN_CHECKSUM);
     }
     &mut by_block[block]
 }
 
 impl Checksums {
-    pub(in crate::engine) fn new(path: PathBuf, damage: Damage, large: u64) -> Arc<Self> {
+    pub(in crate::engine) fn new(path: PathBuf, damage: Damage, min_saved_bytes: u64) -> Arc<Self> {
         Arc::new(Checksums {
             path,
             damage,
             is_copy: false.into(),
-            large,
+            min_saved_bytes,
             saved: Mutex::default(),
             known: Mutex::default(),
         })
@@ -101,7 +105,7 @@ impl Checksums {
 
     /// Returns empty checksums for a file that will replace this one.
     pub(super) fn for_copy(&self) -> Arc<Self> {
-        let copy = Self::new(self.path.clone(), self.damage.clone(), self.large);
+        let copy = Self::new(self.path.clone(), self.damage.clone(), self.min_saved_bytes);
         copy.is_copy.store(true, Ordering::SeqCst);
         copy
     }
@@ -117,7 +121,7 @@ impl Checksums {
 
     /// Forgets the blocks beyond the file's new length.
     pub(super) fn resized(&self, len: u64) {
-        let blocks = usize::try_from(len / BLOCK as u64).unwrap_or(usize::MAX);
+        let blocks = usize::try_from(len / BLOCK_BYTES as u64).unwrap_or(usize::MAX);
         lock(&self.known).by_block.truncate(blocks);
     }
 
@@ -129,7 +133,7 @@ impl Checksums {
         let is_damaged = |&(block, found): &Entry| {
             let mut known = lock(&self.known);
             let known = slot(&mut known.by_block, block);
-            if *known == UNKNOWN {
+            if *known == UNKNOWN_CHECKSUM {
                 *known = found;
             }
             *known != found
@@ -137,7 +141,7 @@ impl Checksums {
         let Some((block, _)) = blocks(offset, bytes).find(is_damaged) else { return Ok(()) };
         // The next start must find the damage, too.
         lock(&self.saved).take().iter_mut().for_each(Saved::remove);
-        let at = u64::from(block) * BLOCK as u64;
+        let at = u64::from(block) * BLOCK_BYTES as u64;
         let what = format!("the page at byte {at} has changed on the disk");
         let error = Error::Corrupt { file: self.path.display().to_string(), what };
         Err(io::Error::other(self.damage.get_or_init(|| error).clone()))
@@ -158,17 +162,17 @@ impl Checksums {
 
     /// Reads the saved checksums. Returns `None` if there are none for the file's last commit.
     pub(in crate::engine) fn load(&self) -> Option<()> {
-        let (mut file, mut first) = (File::open(&self.path).ok()?, [0; BLOCK]);
+        let (mut file, mut first) = (File::open(&self.path).ok()?, [0; BLOCK_BYTES]);
         let len = file.metadata().ok()?.len();
-        file.read_exact(&mut first).ok().filter(|()| len >= self.large)?;
-        if len / (BLOCK as u64) < blocks_named_in(&first) {
+        file.read_exact(&mut first).ok().filter(|()| len >= self.min_saved_bytes)?;
+        if len / (BLOCK_BYTES as u64) < blocks_named_in(&first) {
             // redb may panic if it opens a truncated file without verifying it.
             return None;
         }
         let entries = saved::load(&self.path, of_header(&first))?;
         let by_block = &mut lock(&self.known).by_block;
         for (block, checksum) in entries {
-            if u64::from(block) * (BLOCK as u64) < len {
+            if u64::from(block) * (BLOCK_BYTES as u64) < len {
                 *slot(by_block, block) = checksum;
             }
         }
@@ -179,7 +183,7 @@ impl Checksums {
     pub(in crate::engine) fn start_saving(&self) {
         self.is_copy.store(false, Ordering::SeqCst);
         let mut saved = lock(&self.saved);
-        if saved.is_none() && self.large < u64::MAX && self.damage.get().is_none() {
+        if saved.is_none() && self.min_saved_bytes < u64::MAX && self.damage.get().is_none() {
             let saved = saved.insert(Saved::of(&self.path));
             if self.is_large() { self.save_all(saved) } else { saved.remove() }
         }
@@ -196,13 +200,14 @@ impl Checksums {
     }
 
     fn is_large(&self) -> bool {
-        self.path.metadata().is_ok_and(|file| file.len() >= self.large)
+        self.path.metadata().is_ok_and(|file| file.len() >= self.min_saved_bytes)
     }
 
     fn save_all(&self, saved: &mut Saved) {
         let known = lock(&self.known);
-        let all = (0..).zip(known.by_block.iter().copied()).filter(|&(_, sum)| sum != UNKNOWN);
-        let (header, all): (_, Vec<_>) = (known.header, all.collect());
+        let all =
+            (0..).zip(known.by_block.iter().copied()).filter(|&(_, sum)| sum != UNKNOWN_CHECKSUM);
+        let (header, all): (_, Vec<_>) = (known.header_checksum, all.collect());
         // Readers must not wait for the disk.
         drop(known);
         saved.replace(header, &all);
@@ -224,7 +229,7 @@ impl Checksums {
             Some(saved) => saved.remove(),
             None => {}
         }
-        lock(&self.known).header = header;
+        lock(&self.known).header_checksum = header;
     }
 }
 
@@ -283,7 +288,8 @@ mod tests {
         put(&open(original.path()).unwrap(), 0..KEYS, 7).unwrap();
         let original = original.path().join("kv.redb");
         // Keys are in leaves and in inner pages.
-        let mut pages: Vec<usize> = find(&original, "key-").iter().map(|at| at / BLOCK).collect();
+        let mut pages: Vec<usize> =
+            find(&original, "key-").iter().map(|at| at / BLOCK_BYTES).collect();
         pages.dedup();
         assert!(pages.len() > 8);
         for page in pages {
@@ -291,7 +297,7 @@ mod tests {
             let path = dir.path().join("kv.redb");
             fs::copy(&original, &path).unwrap();
             let engine = open(dir.path()).unwrap();
-            overwrite(&path, page * BLOCK + 40, b"damage");
+            overwrite(&path, page * BLOCK_BYTES + 40, b"damage");
             assert!(is_refused(read_all(&engine, 7)), "page {page}");
             assert!(is_refused(engine.check()), "page {page}");
         }

@@ -18,7 +18,7 @@ use crate::raw::value;
 
 /// A scan is followed by one skipped check for this many bytes that it has kept. So a few values
 /// with a time to live do not cause a constant scan of all others.
-const BYTES_PER_CHECK: u64 = 5 << 20;
+const KEPT_BYTES_PER_SKIPPED_CHECK: u64 = 5 << 20;
 
 /// Returns the earliest second at which one of these pairs expires, or the largest number.
 pub(super) fn first_of<'p>(pairs: impl IntoIterator<Item = (&'p [u8], &'p [u8])>) -> UnixSeconds {
@@ -30,8 +30,9 @@ pub(super) fn first_of<'p>(pairs: impl IntoIterator<Item = (&'p [u8], &'p [u8])>
 /// Removes the expired values of one engine from time to time.
 #[derive(Debug, Default)]
 pub struct ExpiryCheck {
-    /// The bytes that the last scan has kept, less [`BYTES_PER_CHECK`] for each check since.
-    kept: u64,
+    /// The bytes that the last scan has kept, less [`KEPT_BYTES_PER_SKIPPED_CHECK`] for each check
+    /// since.
+    kept_bytes: u64,
 }
 
 impl ExpiryCheck {
@@ -48,16 +49,17 @@ impl ExpiryCheck {
         mut pause: impl FnMut() -> bool,
     ) -> Result<()> {
         let shared = &engine.shared;
-        self.kept = self.kept.saturating_sub(BYTES_PER_CHECK);
-        let is_due = self.kept == 0 && shared.next_expiry.load(Ordering::SeqCst) <= now;
+        self.kept_bytes = self.kept_bytes.saturating_sub(KEPT_BYTES_PER_SKIPPED_CHECK);
+        let is_due =
+            self.kept_bytes == 0 && shared.next_expiry_second.load(Ordering::SeqCst) <= now;
         if !is_due || shared.shrinking.swap(true, Ordering::Acquire) {
             return Ok(());
         }
         // The scan and the writers lower it again.
-        shared.next_expiry.store(UnixSeconds::MAX, Ordering::SeqCst);
+        shared.next_expiry_second.store(UnixSeconds::MAX, Ordering::SeqCst);
         let is_complete = self.scan(engine, now, &mut pause);
         if !matches!(is_complete, Ok(true)) {
-            shared.next_expiry.store(0, Ordering::SeqCst);
+            shared.next_expiry_second.store(0, Ordering::SeqCst);
         }
         shared.shrinking.store(false, Ordering::Release);
         is_complete.map(drop)
@@ -106,8 +108,8 @@ impl ExpiryCheck {
             if expiry <= now {
                 expired.delete(cf, key);
             } else {
-                self.kept += len;
-                engine.shared.next_expiry.fetch_min(expiry, Ordering::SeqCst);
+                self.kept_bytes += len;
+                engine.shared.next_expiry_second.fetch_min(expiry, Ordering::SeqCst);
             }
         }
         drop(cursor);

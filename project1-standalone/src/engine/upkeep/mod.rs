@@ -38,7 +38,7 @@ pub(super) struct Shared {
     pub file: Option<(PathBuf, Options)>,
     pub damage: checksums::Damage,
     /// No raw value expires before this second; see [`ExpiryCheck`].
-    pub next_expiry: AtomicU64,
+    pub next_expiry_second: AtomicU64,
 }
 
 /// The database that new snapshots read, or the copy that will replace it.
@@ -61,7 +61,10 @@ impl Writer<'_> {
     /// Commits the transaction, to which `batch` was applied.
     pub fn commit(mut self, batch: &WriteBatch) -> Result<()> {
         self.transaction.commit().map_err(failed)?;
-        self.engine.shared.next_expiry.fetch_min(expiry::first_of(batch.puts()), Ordering::SeqCst);
+        self.engine
+            .shared
+            .next_expiry_second
+            .fetch_min(expiry::first_of(batch.puts()), Ordering::SeqCst);
         if let Shrink::Copying(copy) = &*self.shrink
             && let Err(error) = self.engine.write_copy(copy, batch, Durability::None)
         {

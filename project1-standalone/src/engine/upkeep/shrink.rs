@@ -36,7 +36,7 @@ const SPARE_BYTES: u64 = 16 << 20;
 
 /// A file is measured after this many checks even if it has lost no keys, because its values may
 /// have become shorter.
-const CHECKS: u32 = 720;
+const MAX_SKIPPED_CHECKS: u32 = 720;
 
 /// The state of a shrink, which every writer must check.
 #[derive(Default)]
@@ -65,7 +65,7 @@ pub struct WasteCheck {
     /// The largest number of keys since the last measurement.
     most_keys: u64,
     /// The number of checks until the next measurement.
-    skip: u32,
+    checks_to_skip: u32,
     /// True if the last check found the file wasteful.
     wasteful: bool,
 }
@@ -84,20 +84,20 @@ impl WasteCheck {
         let tables = engine.cfs.iter().map(|cf| view.table(cf)).collect::<Result<Vec<_>>>()?;
         let keys = tables.iter().map(|table| table.len().map_err(failed)).sum::<Result<u64>>()?;
         self.most_keys = self.most_keys.max(keys);
-        self.skip = self.skip.saturating_sub(1);
-        if len <= SPARE_BYTES || (self.skip > 0 && keys >= self.most_keys / 4 * 3) {
+        self.checks_to_skip = self.checks_to_skip.saturating_sub(1);
+        if len <= SPARE_BYTES || (self.checks_to_skip > 0 && keys >= self.most_keys / 4 * 3) {
             return Ok(false);
         }
         let wasteful = len > SPARE_BYTES + 3 * engine.used_bytes()?;
         let twice = wasteful && self.wasteful;
-        let skip = if wasteful { 0 } else { CHECKS };
-        *self = WasteCheck { most_keys: keys, skip, wasteful: wasteful && !twice };
+        let skip = if wasteful { 0 } else { MAX_SKIPPED_CHECKS };
+        *self = WasteCheck { most_keys: keys, checks_to_skip: skip, wasteful: wasteful && !twice };
         Ok(twice)
     }
 
     /// Skips the next measurements, unless more keys are deleted. Call this after a failed shrink.
     pub fn postpone(&mut self) {
-        self.skip = CHECKS;
+        self.checks_to_skip = MAX_SKIPPED_CHECKS;
     }
 }
 

@@ -5,10 +5,10 @@
 //! tokio has one thread per core, so a few such scans would block all other requests, and also
 //! Raft's messages and ticks.
 //!
-//! So scans and calls with many keys run on tokio's threads for blocking work, at most [`AT_ONCE`]
-//! of them at a time. Further ones wait for a free slot. The limit is higher than the number of
-//! cores, because a call also waits here until its region has a leader. Calls to other regions must
-//! be able to run meanwhile.
+//! So scans and calls with many keys run on tokio's threads for blocking work, at most
+//! [`MAX_LONG_CALLS`] of them at a time. Further ones wait for a free slot. The limit is higher
+//! than the number of cores, because a call also waits here until its region has a leader. Calls to
+//! other regions must be able to run meanwhile.
 //!
 //! A portion of a scan can have 64 MiB before its connection's budget counts it. So only a few of
 //! these threads read at the same moment; see [`few_at_once`].
@@ -26,15 +26,15 @@ use tokio::sync::Semaphore;
 use crate::{Error, Result};
 
 /// The maximum number of long calls that run at the same time in this process.
-const AT_ONCE: usize = 64;
+const MAX_LONG_CALLS: usize = 64;
 
 /// The number of scans that may read at the same moment, unless the machine has more cores.
-const READERS: usize = 4;
+const MIN_SCAN_PERMITS: usize = 4;
 
-static TURNS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(AT_ONCE));
+static TURNS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(MAX_LONG_CALLS));
 
 static READING: LazyLock<Semaphore> = LazyLock::new(|| {
-    Semaphore::new(thread::available_parallelism().map_or(1, NonZero::get).max(READERS))
+    Semaphore::new(thread::available_parallelism().map_or(1, NonZero::get).max(MIN_SCAN_PERMITS))
 });
 
 tokio::task_local! {
@@ -74,8 +74,8 @@ pub async fn on_blocking_thread<T: Send + 'static>(
     })
 }
 
-/// Runs `read`, but only while it is one of the [`READERS`]. While `read` waits for something else,
-/// such as a leader, it is not one of them.
+/// Runs `read`, but only while it is one of the [`MIN_SCAN_PERMITS`]. While `read` waits for
+/// something else, such as a leader, it is not one of them.
 pub(super) async fn few_at_once<T>(read: impl Future<Output = T>) -> T {
     let mut read = pin!(read);
     loop {

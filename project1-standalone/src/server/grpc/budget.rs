@@ -5,9 +5,9 @@
 //!
 //! | account | counts | if it is used up |
 //! |---|---|---|
-//! | [`RECEIVED`] | requests as they are on the wire | the call is refused, or its stream waits |
-//! | [`DECODED`] | their [`weight`](super::weight), and [`PER_CALL`] | the call waits |
-//! | [`ANSWERS`] | answers that the client has not taken | the call waits, and runs again |
+//! | [`MAX_RECEIVED_BYTES`] | requests as they are on the wire | the call is refused, or its stream waits |
+//! | [`MAX_DECODED_WEIGHT`] | their [`weight`](super::weight), and [`CALL_WEIGHT`] | the call waits |
+//! | [`MAX_UNSENT_ANSWER_BYTES`] | answers that the client has not taken | the call waits, and runs again |
 //!
 //! A call that waits for an account holds nothing of it or of a later one. So calls cannot wait for
 //! each other in a circle.
@@ -39,19 +39,21 @@ use crate::raw::MAX_ANSWER_LEN;
 use crate::server::MAX_REQUEST_LEN;
 
 /// The bytes of a connection's requests in progress (128 MiB).
-const RECEIVED: usize = 2 * MAX_REQUEST_LEN;
+const MAX_RECEIVED_BYTES: usize = 2 * MAX_REQUEST_LEN;
 
 /// The weight of a connection's requests in progress (128 MiB).
-const DECODED: usize = MAX_WEIGHT;
+const MAX_DECODED_WEIGHT: usize = MAX_WEIGHT;
 
 /// The bytes of the answers that a connection's client has not taken yet (64 MiB).
-const ANSWERS: usize = MAX_ANSWER_LEN;
+const MAX_UNSENT_ANSWER_BYTES: usize = MAX_ANSWER_LEN;
 
-/// The weight of a call without lists, in bytes. It covers the call's task, and [`SMALL_ANSWER`].
-const PER_CALL: usize = 32 << 10;
+/// The weight of a call without lists, in bytes. It covers the call's task, and
+/// [`SMALL_ANSWER_BYTES`].
+const CALL_WEIGHT: usize = 32 << 10;
 
-/// The bytes by which an answer can be larger than its request without drawing on [`ANSWERS`].
-const SMALL_ANSWER: usize = 16 << 10;
+/// The bytes by which an answer can be larger than its request without drawing on
+/// [`MAX_UNSENT_ANSWER_BYTES`].
+const SMALL_ANSWER_BYTES: usize = 16 << 10;
 
 /// The accounts of one connection. Clones share them.
 #[derive(Clone)]
@@ -75,7 +77,8 @@ async fn wait_for(account: &Arc<Semaphore>, permits: u32) -> Permit {
 impl Budget {
     pub(super) fn new() -> Budget {
         let [received, decoded, answers] =
-            [RECEIVED, DECODED, ANSWERS].map(|bytes| Arc::new(Semaphore::new(bytes)));
+            [MAX_RECEIVED_BYTES, MAX_DECODED_WEIGHT, MAX_UNSENT_ANSWER_BYTES]
+                .map(|bytes| Arc::new(Semaphore::new(bytes)));
         Budget(Arc::new(Accounts { received, decoded, answers }))
     }
 
@@ -91,17 +94,18 @@ impl Budget {
     /// # Errors
     /// Unavailable, if there is no room.
     pub(super) fn try_receive(&self, len: usize) -> Result<Permit, Status> {
-        self.0.received.clone().try_acquire_many_owned(permits(len, RECEIVED)).map_err(|_| {
+        let needed = permits(len, MAX_RECEIVED_BYTES);
+        self.0.received.clone().try_acquire_many_owned(needed).map_err(|_| {
             Status::unavailable(format!(
-                "this connection has over {RECEIVED} bytes of requests in progress: wait for \
-                 their answers, or use more connections"
+                "this connection has over {MAX_RECEIVED_BYTES} bytes of requests in progress: wait \
+                 for their answers, or use more connections"
             ))
         })
     }
 
     /// Waits for room for `len` bytes of requests.
     pub(super) async fn receive(&self, len: usize) -> Permit {
-        wait_for(&self.0.received, permits(len, RECEIVED)).await
+        wait_for(&self.0.received, permits(len, MAX_RECEIVED_BYTES)).await
     }
 
     /// Waits until a request of `len` bytes may be decoded. `received` is its room, which it may
@@ -112,10 +116,12 @@ impl Budget {
         len: usize,
         weight: Weight,
     ) -> Admitted {
-        let decoded = wait_for(&self.0.decoded, permits(weight.bytes + PER_CALL, DECODED)).await;
+        let decoded =
+            wait_for(&self.0.decoded, permits(weight.bytes + CALL_WEIGHT, MAX_DECODED_WEIGHT))
+                .await;
         Admitted(Arc::new(Share {
             answers: self.0.answers.clone(),
-            free: len + SMALL_ANSWER,
+            free_bytes: len + SMALL_ANSWER_BYTES,
             is_long: weight.is_long(),
             answer: Mutex::default(),
             _request: (received, decoded),
@@ -127,7 +133,7 @@ impl Budget {
 struct Share {
     answers: Arc<Semaphore>,
     /// The length up to which the answer does not draw on `answers`.
-    free: usize,
+    free_bytes: usize,
     is_long: bool,
     answer: Mutex<Answer>,
     _request: (Arc<Permit>, Permit),
@@ -138,7 +144,7 @@ struct Share {
 struct Answer {
     room: Option<Permit>,
     /// The room that this attempt needed and did not get.
-    missed: Option<usize>,
+    missed_bytes: Option<usize>,
     /// Encoded fields that follow the handler's answer; see [`Pairs`](crate::server::Pairs).
     appended: Vec<Bytes>,
 }
@@ -150,21 +156,21 @@ impl Share {
 
     /// Makes room for an answer of `len` bytes. Returns false if the call must run again.
     fn make_room(&self, len: usize) -> bool {
-        let needed = len.saturating_sub(self.free).min(ANSWERS);
+        let needed = len.saturating_sub(self.free_bytes).min(MAX_UNSENT_ANSWER_BYTES);
         if needed == 0 {
             return true;
         }
         let mut answer = self.answer();
         let more = needed.saturating_sub(answer.room.as_ref().map_or(0, Permit::num_permits));
         match (
-            self.answers.clone().try_acquire_many_owned(permits(more, ANSWERS)),
+            self.answers.clone().try_acquire_many_owned(permits(more, MAX_UNSENT_ANSWER_BYTES)),
             &mut answer.room,
         ) {
             (Ok(more), Some(room)) => room.merge(more),
             (Ok(more), room) => *room = Some(more),
-            (Err(_), _) => answer.missed = Some(needed),
+            (Err(_), _) => answer.missed_bytes = Some(needed),
         }
-        answer.missed.is_none()
+        answer.missed_bytes.is_none()
     }
 }
 
@@ -196,17 +202,18 @@ impl Admitted {
             } else {
                 parts.await
             };
-            let Answer { room, missed, .. } = mem::take(&mut *self.0.answer());
+            let Answer { room, missed_bytes: missed, .. } = mem::take(&mut *self.0.answer());
             let Some(missed) = missed else {
                 let len: usize = parts.iter().flatten().map(Bytes::len).sum();
-                let needed = len.saturating_sub(self.0.free);
+                let needed = len.saturating_sub(self.0.free_bytes);
                 self.0.answer().room =
                     room.and_then(|mut room| room.split(needed.min(room.num_permits())));
                 return parts;
             };
             drop((parts, room));
             // A scan may need more than it had read. Doubling bounds the work that is repeated.
-            let room = wait_for(&self.0.answers, permits(2 * missed, ANSWERS)).await;
+            let room =
+                wait_for(&self.0.answers, permits(2 * missed, MAX_UNSENT_ANSWER_BYTES)).await;
             self.0.answer().room = Some(room);
         }
     }
@@ -283,7 +290,9 @@ impl Call {
     /// Makes room for an answer of `len` bytes. After an error, the call runs again.
     pub(super) fn make_room(&self, len: usize) -> Result<(), Error> {
         match &self.0 {
-            Some(share) if !share.make_room(len) => Err(Error::AnswerTooLarge { limit: ANSWERS }),
+            Some(share) if !share.make_room(len) => {
+                Err(Error::AnswerTooLarge { limit: MAX_UNSENT_ANSWER_BYTES })
+            }
             _ => Ok(()),
         }
     }

@@ -10,13 +10,13 @@ use crate::server::SystemClock;
 pub const METADATA: &str = "tinykv-certificate-warning";
 
 /// The time before the end at which the warnings begin, in hours.
-const NOTICE: u64 = 30 * 24;
+const EXPIRY_WARNING_HOURS: u64 = 30 * 24;
 
-static END: OnceLock<u64> = OnceLock::new();
+static CERTIFICATE_END_SECONDS: OnceLock<u64> = OnceLock::new();
 
 /// Returns the end in seconds since 1970, or `None` without TLS.
 pub fn end() -> Option<u64> {
-    END.get().copied()
+    CERTIFICATE_END_SECONDS.get().copied()
 }
 
 /// Returns a text with the next step if the end is near or has passed.
@@ -24,7 +24,7 @@ pub fn warning() -> Option<String> {
     let when = match end()?.checked_sub(SystemClock.unix_millis() / 1000).map(|left| left / 3600) {
         None => "has expired".into(),
         Some(hours @ 0..48) => format!("expires within {} h", hours + 1),
-        Some(hours @ 48..NOTICE) => format!("expires in {} days", hours / 24),
+        Some(hours @ 48..EXPIRY_WARNING_HOURS) => format!("expires in {} days", hours / 24),
         Some(_) => return None,
     };
     Some(format!("the certificate or its authority {when}: renew it, and restart the server"))
@@ -32,7 +32,7 @@ pub fn warning() -> Option<String> {
 
 /// Records the end, and logs the warning every hour.
 pub(super) fn watch(end: Option<u64>) {
-    if end.is_some_and(|end| END.set(end).is_ok()) {
+    if end.is_some_and(|end| CERTIFICATE_END_SECONDS.set(end).is_ok()) {
         tokio::spawn(async {
             loop {
                 warning().inspect(|text| tracing::warn!("{text}"));

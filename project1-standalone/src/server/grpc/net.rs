@@ -18,7 +18,7 @@ use tower::util::BoxCloneService;
 use super::admission::Admission;
 use super::health::{HealthService, about_health};
 use super::security::protect;
-use super::socket::SILENCE;
+use super::socket::IDLE_TIMEOUT;
 pub use super::socket::Socket;
 use super::unserved::Named;
 use crate::server::{GrpcService, Security, ServiceRouter, Stop, TimeLimit};
@@ -30,21 +30,24 @@ pub const GRACE: Duration = Duration::from_secs(3);
 
 /// The bytes per direction of a call that can be in flight before the receiver has read them. With
 /// HTTP/2's default of 64 KiB, a value of 1 MiB would need sixteen round trips.
-const STREAM_WINDOW: u32 = 1 << 20;
-const CONNECTION_WINDOW: u32 = 4 << 20;
+const STREAM_WINDOW_BYTES: u32 = 1 << 20;
+const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
 
 /// The interval of keepalive pings on a silent connection. Without them, the socket of a client
 /// that lost power would stay open forever.
-const KEEPALIVE: Duration = Duration::from_secs(20);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 
-const _: () = assert!(2 * KEEPALIVE.as_secs() < SILENCE.as_secs(), "pings keep a connection open");
+const _: () = assert!(
+    2 * KEEPALIVE_INTERVAL.as_secs() < IDLE_TIMEOUT.as_secs(),
+    "pings keep a connection open"
+);
 
 /// The maximum number of calls and streams in progress on one connection, as in TiKV. A client
 /// delays further ones by itself.
 const MAX_CALLS: u32 = 1024;
 
 /// The pause after a connection could not be accepted.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(500);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 type AnyService = BoxCloneService<http::Request<Body>, http::Response<Body>, Infallible>;
 
@@ -145,10 +148,10 @@ impl Listener {
         };
         let serving = server
             .accept_http1(false)
-            .initial_stream_window_size(STREAM_WINDOW)
-            .initial_connection_window_size(CONNECTION_WINDOW)
+            .initial_stream_window_size(STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .max_concurrent_streams(MAX_CALLS)
-            .http2_keepalive_interval(Some(KEEPALIVE))
+            .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
             .serve_with_incoming_shutdown(service, incoming, stop.clone().stopped());
         let too_late = async {
             stop.stopped().await;
@@ -188,7 +191,7 @@ async fn pause_on_error<T>(accepted: io::Result<T>) -> io::Result<T> {
         && !matches!(error.kind(), ConnectionAborted | ConnectionReset)
     {
         tracing::warn!(%error, "cannot accept a connection: close clients, or raise `ulimit -n`");
-        tokio::time::sleep(ACCEPT_PAUSE).await;
+        tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
     }
     accepted
 }

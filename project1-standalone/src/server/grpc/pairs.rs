@@ -15,7 +15,7 @@ use crate::server::Call;
 use crate::{Error, Result};
 
 /// The number of the field with the pairs, in the answers of all scans and batch gets.
-const FIELD: u32 = 2;
+const PAIRS_FIELD_NUMBER: u32 = 2;
 
 /// The length at which a chunk of encoded pairs is complete, in bytes.
 const CHUNK_LEN: usize = 64 << 10;
@@ -47,7 +47,7 @@ impl Pairs {
     /// [`Error::AnswerTooLarge`] above [`MAX_ANSWER_LEN`], or if the call must run again. The
     /// handler returns the error in both cases.
     pub fn add(&mut self, mut portion: Vec<KvPair>) -> Result<()> {
-        let len = message::encoded_len_repeated(FIELD, &portion);
+        let len = message::encoded_len_repeated(PAIRS_FIELD_NUMBER, &portion);
         self.len += len;
         if self.len > MAX_ANSWER_LEN {
             return Err(Error::AnswerTooLarge { limit: MAX_ANSWER_LEN });
@@ -58,7 +58,7 @@ impl Pairs {
             return Ok(());
         }
         self.open_chunk.reserve(len);
-        message::encode_repeated(FIELD, &portion, &mut self.open_chunk);
+        message::encode_repeated(PAIRS_FIELD_NUMBER, &portion, &mut self.open_chunk);
         if self.open_chunk.len() >= CHUNK_LEN {
             self.chunks.push(mem::take(&mut self.open_chunk).into());
         }

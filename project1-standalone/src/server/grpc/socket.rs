@@ -18,11 +18,11 @@ use tonic::transport::server::Connected;
 use super::budget::Budget;
 
 /// The time that a new connection has for its first byte.
-const FIRST_BYTE: Duration = Duration::from_secs(10);
+const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The interval of the later checks. A connection ends after a whole interval without a byte in
 /// either direction.
-pub(super) const SILENCE: Duration = Duration::from_secs(45);
+pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// An accepted connection. A read fails if the connection has been silent for too long.
 pub struct Socket {
@@ -37,7 +37,7 @@ pub struct Socket {
 impl Socket {
     /// Wraps a connection that was just accepted. Call this on a tokio runtime.
     pub fn new(stream: TcpStream) -> Socket {
-        let next_check = Box::pin(sleep(FIRST_BYTE));
+        let next_check = Box::pin(sleep(FIRST_BYTE_TIMEOUT));
         Socket { stream, next_check, has_spoken: false, was_active: false }
     }
 }
@@ -67,7 +67,7 @@ impl AsyncRead for Socket {
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
             }
             self.was_active = false;
-            self.next_check.as_mut().reset(Instant::now() + SILENCE);
+            self.next_check.as_mut().reset(Instant::now() + IDLE_TIMEOUT);
         }
     }
 }

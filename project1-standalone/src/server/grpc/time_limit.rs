@@ -16,7 +16,7 @@ use tonic::codegen::{BoxFuture, Service, http};
 use crate::server::GrpcService;
 
 /// The time between our answer and tonic's. tokio's timers have a resolution of one millisecond.
-const EARLIER: Duration = Duration::from_millis(2);
+const DEADLINE_MARGIN: Duration = Duration::from_millis(2);
 
 /// A service that ends each call at the client's time limit.
 #[derive(Clone)]
@@ -45,7 +45,7 @@ impl<S: GrpcService> Service<http::Request<Body>> for TimeLimit<S> {
         let answer = self.service.call(request);
         let Some(limit) = limit else { return Box::pin(answer) };
         // The time starts here and not when the future is first polled.
-        let answer = timeout(limit.saturating_sub(EARLIER), answer);
+        let answer = timeout(limit.saturating_sub(DEADLINE_MARGIN), answer);
         Box::pin(async move {
             answer.await.unwrap_or_else(|_| {
                 let text = format!("the call took longer than its time limit of {limit:?}");

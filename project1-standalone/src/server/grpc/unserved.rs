@@ -31,10 +31,10 @@ const OPTIONAL: [&str; 3] = [
 
 /// The maximum number of methods that are logged. Clients choose the names, so there must be a
 /// limit.
-const LOGGED: usize = 64;
+const MAX_LOGGED_METHODS: usize = 64;
 
 /// The maximum length of a method name in answers and logs, in characters.
-const NAME: usize = 100;
+const MAX_NAME_CHARS: usize = 100;
 
 /// A service that answers unserved calls with their names.
 #[derive(Clone)]
@@ -45,7 +45,7 @@ pub struct Named<S> {
 
 struct Log {
     addr: SocketAddr,
-    /// The methods that were logged, at most [`LOGGED`].
+    /// The methods that were logged, at most [`MAX_LOGGED_METHODS`].
     seen: Mutex<BTreeSet<String>>,
 }
 
@@ -75,7 +75,7 @@ impl<S: GrpcService> Service<http::Request<Body>> for Named<S> {
             if !is_unserved(&answer) {
                 return Ok(answer);
             }
-            let path: String = uri.path().chars().take(NAME).collect();
+            let path: String = uri.path().chars().take(MAX_NAME_CHARS).collect();
             let text = explain(&path);
             log.once(path, &text);
             Ok(Status::unimplemented(text).into_http())
@@ -87,7 +87,7 @@ impl Log {
     fn once(&self, path: String, text: &str) {
         let optional = OPTIONAL.contains(&&path[..]);
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        if seen.len() == LOGGED || !seen.insert(path) {
+        if seen.len() == MAX_LOGGED_METHODS || !seen.insert(path) {
             return;
         }
         if optional {

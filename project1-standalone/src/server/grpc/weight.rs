@@ -30,14 +30,14 @@ pub(super) const MAX_WEIGHT: usize = 128 << 20;
 
 /// The number of fields above which a request is *long*. Its work would delay other calls and
 /// Raft's ticks for milliseconds, so it runs on a separate thread.
-const MANY_FIELDS: usize = 2048;
+const MAX_FIELDS_OF_SHORT_REQUEST: usize = 2048;
 
-/// The length above which a key or a text weighs [`COPIES`] times its length, in bytes. A valid key
-/// is shorter, even in its encoded form.
-const LONG_NAME: usize = 2 * MAX_KEY_LEN;
+/// The length above which a key or a text weighs [`LONG_NAME_WEIGHT_FACTOR`] times its length, in
+/// bytes. A valid key is shorter, even in its encoded form.
+const LONG_NAME_BYTES: usize = 2 * MAX_KEY_LEN;
 
 /// With this factor, a key can have 8 MiB. No log entry, and so no lock, has a longer one.
-const COPIES: usize = 16;
+const LONG_NAME_WEIGHT_FACTOR: usize = 16;
 
 /// The deepest nesting of messages. prost has the same limit.
 const MAX_DEPTH: usize = 100;
@@ -175,9 +175,9 @@ enum Halt {
 }
 
 impl Weight {
-    /// Returns true if the request has more than [`MANY_FIELDS`] fields.
+    /// Returns true if the request has more than [`MAX_FIELDS_OF_SHORT_REQUEST`] fields.
     pub(super) fn is_long(self) -> bool {
-        self.fields > MANY_FIELDS
+        self.fields > MAX_FIELDS_OF_SHORT_REQUEST
     }
 
     fn of(shape: Shape, message: &[u8], max_fields: usize) -> Result<Weight, Halt> {
@@ -209,8 +209,8 @@ impl Weight {
                     }
                     // The last byte of each number is below 128.
                     Some(Content::Numbers) => items = content.iter().filter(|b| **b < 128).count(),
-                    Some(Content::Name) if content.len() > LONG_NAME => {
-                        self.bytes += content.len().min(MAX_WEIGHT) * COPIES;
+                    Some(Content::Name) if content.len() > LONG_NAME_BYTES => {
+                        self.bytes += content.len().min(MAX_WEIGHT) * LONG_NAME_WEIGHT_FACTOR;
                     }
                     Some(Content::Name | Content::Bytes) | None => {}
                 }
@@ -238,7 +238,7 @@ impl Weight {
 /// ResourceExhausted if the weight is over [`MAX_WEIGHT`]. Internal if the bytes are not a message,
 /// which is also tonic's status for them.
 pub(super) async fn weigh(shape: Shape, message: &Bytes) -> Result<Weight, Status> {
-    let mut weight = Weight::of(shape, message, MANY_FIELDS);
+    let mut weight = Weight::of(shape, message, MAX_FIELDS_OF_SHORT_REQUEST);
     if matches!(weight, Err(Halt::TooManyFields)) {
         let message = message.clone();
         let walk = tokio::task::spawn_blocking(move || Weight::of(shape, &message, usize::MAX));
@@ -278,7 +278,7 @@ mod tests {
     #[test]
     fn a_key_can_have_eight_mebibytes() {
         let get = |len| RawGetRequest { key: vec![0; len].into(), ..Default::default() };
-        assert_eq!(weight("RawGet", &get(LONG_NAME).encode_to_vec()), Ok(0));
+        assert_eq!(weight("RawGet", &get(LONG_NAME_BYTES).encode_to_vec()), Ok(0));
         assert_eq!(weight("RawGet", &get(8 << 20).encode_to_vec()), Ok(MAX_WEIGHT));
         assert_eq!(weight("RawGet", &get((8 << 20) + 1).encode_to_vec()), Err(Halt::TooHeavy));
     }

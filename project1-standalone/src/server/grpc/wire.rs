@@ -16,10 +16,10 @@ use tonic::metadata::MetadataValue;
 pub(super) const PREFIX_LEN: usize = 5;
 
 /// The length from which a part of an answer is sent as it is. Shorter parts are joined.
-const LARGE_PART: usize = 16 << 10;
+const LARGE_PART_BYTES: usize = 16 << 10;
 
 /// The memory that is reserved for a declared length before its bytes arrive.
-const FIRST_CAPACITY: usize = 1 << 20;
+const MAX_PREALLOCATED_BYTES: usize = 1 << 20;
 
 /// The body of a request. Every method fails if the connection does, or if the body ends too early.
 pub(super) struct Incoming {
@@ -85,7 +85,7 @@ impl Incoming {
                 return Ok(part);
             }
             if joined.capacity() - joined.len() < available {
-                joined.reserve_exact(missing.min(FIRST_CAPACITY.max(3 * joined.len())));
+                joined.reserve_exact(missing.min(MAX_PREALLOCATED_BYTES.max(3 * joined.len())));
             }
             joined.extend_from_slice(&part);
         }
@@ -119,7 +119,7 @@ impl Incoming {
 
 /// Returns the prefix of a message of `len` bytes.
 pub(super) fn prefix(len: usize) -> Vec<u8> {
-    let mut prefix = Vec::with_capacity(PREFIX_LEN + if len < LARGE_PART { len } else { 0 });
+    let mut prefix = Vec::with_capacity(PREFIX_LEN + if len < LARGE_PART_BYTES { len } else { 0 });
     prefix.put_u8(0);
     prefix.put_u32(u32::try_from(len).expect("our limits are far below 4 GiB"));
     prefix
@@ -136,7 +136,7 @@ pub(super) fn chunks(parts: Vec<Bytes>, owner: impl Send + 'static) -> Vec<Bytes
     }
     let (mut chunks, mut joined) = (Vec::new(), prefix(parts.iter().map(Bytes::len).sum()));
     for part in parts {
-        if part.len() < LARGE_PART {
+        if part.len() < LARGE_PART_BYTES {
             joined.extend_from_slice(&part);
         } else {
             chunks.extend((!joined.is_empty()).then(|| std::mem::take(&mut joined).into()));

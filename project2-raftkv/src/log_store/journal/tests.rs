@@ -50,7 +50,7 @@ impl Disk {
         let sectors = self.lock();
         let mut bytes = sectors.bytes.clone();
         for ((sector, contents), choice) in sectors.unsynced.iter().zip(choices.iter().cycle()) {
-            let at = sector * SECTOR;
+            let at = sector * SECTOR_BYTES;
             // The newest content is already there.
             if let Some(old) = contents.get(choice.index(contents.len() + 1)) {
                 bytes[at..at + old.len()].copy_from_slice(old);
@@ -87,8 +87,9 @@ impl StorageBackend for Disk {
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let at = usize::try_from(offset).map_err(io::Error::other)?;
         let sectors = &mut *self.lock();
-        for sector in at / SECTOR..(at + data.len()).div_ceil(SECTOR) {
-            let old = sectors.bytes[sector * SECTOR..].iter().take(SECTOR).copied().collect();
+        for sector in at / SECTOR_BYTES..(at + data.len()).div_ceil(SECTOR_BYTES) {
+            let old =
+                sectors.bytes[sector * SECTOR_BYTES..].iter().take(SECTOR_BYTES).copied().collect();
             sectors.unsynced.entry(sector).or_default().push(old);
         }
         sectors.bytes[at..at + data.len()].copy_from_slice(data);
@@ -223,7 +224,10 @@ fn a_journal_that_was_cut_or_emptied_is_refused() {
         let mut bytes = work.disk.killed();
         bytes.truncate(at.index(bytes.len()));
         prop_assert!(matches!(work.open(bytes, true), Err(Error::Corrupt(_))));
-        prop_assert!(matches!(work.open(vec![0; LEN + 2 * SECTOR], true), Err(Error::Corrupt(_))));
+        prop_assert!(matches!(
+            work.open(vec![0; LEN + 2 * SECTOR_BYTES], true),
+            Err(Error::Corrupt(_))
+        ));
         Ok(())
     });
 }

@@ -16,7 +16,9 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Asks for sleep if only absent members stand in the way. Call this after `tick_sleep`.
     pub(in crate::raftstore) fn sleep_despite_absent_members(&mut self, region: u64) {
         let Some(replica) = self.replicas.get(&region) else { return };
-        if replica.sleep.asleep || replica.sleep.idle < self.config.sleep_ticks || !replica.leads()
+        if replica.sleep.asleep
+            || replica.sleep.idle_ticks < self.config.sleep_ticks
+            || !replica.leads()
         {
             return;
         }

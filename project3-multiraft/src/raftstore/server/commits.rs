@@ -13,7 +13,7 @@ use prometheus::Histogram;
 use crate::raftstore::Store;
 
 /// The maximum number of recorded indices per region. Proposals beyond that are not timed.
-const MOST: usize = 1024;
+const MAX_TIMED_PROPOSALS: usize = 1024;
 
 /// Proposals that are not committed yet. By region: the term, and pairs of an index and the time of
 /// its proposal.
@@ -35,7 +35,7 @@ impl Commits {
             (*term, *places) = (status.term, VecDeque::new());
         }
         let new = places.back().is_none_or(|(last, _)| *last < status.last_index);
-        if new && status.last_index > status.committed && places.len() < MOST {
+        if new && status.last_index > status.committed && places.len() < MAX_TIMED_PROPOSALS {
             // This is outside the core, so the metrics may read the clock.
             places.push_back((status.last_index, Instant::now()));
         }

@@ -60,16 +60,16 @@ pub(super) struct Counts {
     pub(super) asleep: usize,
     pub(super) waiting: usize,
     /// The snapshots that are being sent.
-    pub(super) sending: usize,
+    pub(super) sending_snapshots: usize,
     pub(super) is_stuck: bool,
     pub(super) is_overloaded: bool,
     pub(super) level: Option<Shortage>,
     /// The reserve of disk space, in bytes.
-    pub(super) reserve: u64,
+    pub(super) reserve_bytes: u64,
     /// A region that is too large but has no key to split at.
-    pub(super) unsplittable: Option<u64>,
+    pub(super) unsplittable_region_id: Option<u64>,
     /// Once the store is stopping: the regions that still need it.
-    pub(super) duties: Option<usize>,
+    pub(super) dependent_regions: Option<usize>,
 }
 
 /// The state of the store's loop.
@@ -199,7 +199,7 @@ impl Driver {
         self.intake.tick(room, progress);
         // Each scan, count and truncation costs the waiting writes another sync. On a slow disk, the
         // next one would be due before that sync has ended, and the writes would wait forever.
-        if self.intake.holds_writes() {
+        if self.intake.delays_writes() {
             self.store.postpone_idle_logs();
             self.store.postpone_patrol();
         } else {
@@ -213,18 +213,24 @@ impl Driver {
         self.metrics.stuck.set(is_stuck.into());
         let snapshots = self.metrics.snapshots.with_label_values(&["sending"]);
         snapshots.set(i64::try_from(sending).unwrap_or(i64::MAX));
-        let mut counts = Counts { waiting, sending, is_stuck, duties, ..Counts::default() };
+        let mut counts = Counts {
+            waiting,
+            sending_snapshots: sending,
+            is_stuck,
+            dependent_regions: duties,
+            ..Counts::default()
+        };
         counts.is_overloaded = self.pace.is_overloaded();
         self.metrics.overloaded.set(counts.is_overloaded.into());
         counts.level = self.space.room.level;
-        counts.reserve = self.space.reserve;
+        counts.reserve_bytes = self.space.reserve_bytes;
         self.metrics.short.set(counts.level.is_some().into());
         if let Some(available) = self.space.available {
             self.metrics.size.with_label_values(&["available"]).set(available.cast_signed());
         }
-        counts.unsplittable = self.store.unsplittable();
+        counts.unsplittable_region_id = self.store.unsplittable();
         let held = self.store.peers().filter(|(_, peer)| peer.node().storage().holds_snapshot());
-        self.metrics.held.set(i64::try_from(held.count()).unwrap_or(i64::MAX));
+        self.metrics.built_snapshots.set(i64::try_from(held.count()).unwrap_or(i64::MAX));
         for (region, peer) in self.store.peers() {
             counts.regions += 1;
             counts.leaders += usize::from(peer.status().is_leader());
@@ -384,11 +390,11 @@ impl Driven for Driver {
     }
 
     fn is_behind(&self) -> bool {
-        self.store.is_behind() || self.executor.is_behind() || self.intake.holds_entries()
+        self.store.is_behind() || self.executor.is_behind() || self.intake.delays_entries()
     }
 
     fn holds_writes(&self) -> bool {
-        self.intake.holds_writes()
+        self.intake.delays_writes()
     }
 
     fn is_stuck(&self) -> bool {

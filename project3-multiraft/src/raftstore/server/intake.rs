@@ -43,10 +43,10 @@ use raftkv::{RegionId, StoreId, cmd};
 const PAGE_BYTES: u64 = 4 << 10;
 
 /// The bytes of a write are stored twice: in the log, and in the data.
-const COPIES: u64 = 2;
+const DISK_BYTES_PER_WRITTEN_BYTE: u64 = 2;
 
 /// The space that accepted writes may take even on a full disk, in bytes.
-const LEAST_PENDING: u64 = 256 << 10;
+const MIN_PENDING_LIMIT_BYTES: u64 = 256 << 10;
 
 /// The longest wait with an idle disk, in ticks. A region without a majority applies no writes.
 const SYNC_TICKS: u64 = 20;
@@ -56,10 +56,10 @@ const RETRY_TICKS: u64 = 100;
 
 /// The disk space that a snapshot needs for each of its bytes. It is staged and then installed, and
 /// pages may be half empty.
-const SNAPSHOT_FACTOR: u64 = 4;
+const DISK_BYTES_PER_SNAPSHOT_BYTE: u64 = 4;
 
 /// Ticks after its last part for which a snapshot keeps its claim, while it is installed.
-const CLAIM_TICKS: u64 = 40;
+const SPACE_RESERVATION_TICKS: u64 = 40;
 
 /// The space on a store's disk, as it was last measured.
 #[derive(Debug, Clone, Copy, Default)]
@@ -71,7 +71,7 @@ pub(super) struct Room {
     /// The bytes that the disk has left above the margin.
     pub(super) bytes: u64,
     /// The size of the free pages that count as space, in bytes.
-    pub(super) reusable: u64,
+    pub(super) reusable_bytes: u64,
 }
 
 /// How far a store has come with its accepted writes.
@@ -102,15 +102,15 @@ pub(super) struct Intake {
     ticks: u64,
     room: Room,
     /// The space that this store's uncommitted proposals may take, in bytes.
-    proposed: u64,
+    proposed_bytes: u64,
     /// The space that all other writes may take, in bytes.
-    pending: u64,
+    pending_bytes: u64,
     /// The last tick at which writes did not have to wait, or waited for the disk.
-    last_open: u64,
+    last_open_tick: u64,
     /// The leaders whose entries were dropped.
     ignored: BTreeSet<(RegionId, StoreId)>,
     /// The space for each arriving snapshot, and the tick of its last part, by region and index.
-    claims: BTreeMap<(RegionId, u64), (u64, u64)>,
+    reserved_space: BTreeMap<(RegionId, u64), (u64, u64)>,
     /// The regions whose snapshots were dropped since the last attempt, so that each is logged
     /// once.
     dropped: BTreeSet<RegionId>,
@@ -125,19 +125,20 @@ impl Intake {
     pub(super) fn tick(&mut self, room: Room, progress: Progress) {
         self.ticks += 1;
         self.room = room;
-        let has_given_up = self.ticks - self.last_open >= SYNC_TICKS;
+        let has_given_up = self.ticks - self.last_open_tick >= SYNC_TICKS;
         if !progress.awaits_majority || has_given_up {
-            self.pending = self.pending.saturating_add(std::mem::take(&mut self.proposed));
+            self.pending_bytes =
+                self.pending_bytes.saturating_add(std::mem::take(&mut self.proposed_bytes));
         }
         if progress.is_synced || has_given_up {
-            self.pending = 0;
+            self.pending_bytes = 0;
         }
         // Other leaders can keep the disk busy forever, unless their entries wait, too.
-        let waits_for_disk = progress.logs_proposal || (progress.is_busy && self.holds_entries());
-        if waits_for_disk || !self.holds_writes() {
-            self.last_open = self.ticks;
+        let waits_for_disk = progress.logs_proposal || (progress.is_busy && self.delays_entries());
+        if waits_for_disk || !self.delays_writes() {
+            self.last_open_tick = self.ticks;
         }
-        self.claims.retain(|_, (_, last)| self.ticks - *last < CLAIM_TICKS);
+        self.reserved_space.retain(|_, (_, last)| self.ticks - *last < SPACE_RESERVATION_TICKS);
         if self.ticks.is_multiple_of(RETRY_TICKS) {
             self.ignored.clear();
             self.dropped.clear();
@@ -145,25 +146,26 @@ impl Intake {
     }
 
     /// Returns true if the writes of this store's clients must wait.
-    pub(super) fn holds_writes(&self) -> bool {
-        self.pending.saturating_add(self.proposed) > self.limit()
+    pub(super) fn delays_writes(&self) -> bool {
+        self.pending_bytes.saturating_add(self.proposed_bytes) > self.limit()
     }
 
     /// Returns true if the entries of other leaders must wait, too.
-    pub(super) fn holds_entries(&self) -> bool {
-        self.pending > self.limit()
+    pub(super) fn delays_entries(&self) -> bool {
+        self.pending_bytes > self.limit()
     }
 
     /// Returns the space that accepted writes may take before further ones wait, in bytes.
     fn limit(&self) -> u64 {
-        LEAST_PENDING.max(self.room.bytes / 4)
+        MIN_PENDING_LIMIT_BYTES.max(self.room.bytes / 4)
     }
 
     /// Counts a client's write that this store is about to propose.
     pub(super) fn propose(&mut self, write: &RaftCmdRequest) {
         if self.room.is_tight {
-            let bytes = COPIES * write.encoded_len() as u64 + self.page_bytes(&write.requests);
-            self.proposed = self.proposed.saturating_add(bytes);
+            let bytes = DISK_BYTES_PER_WRITTEN_BYTE * write.encoded_len() as u64
+                + self.page_bytes(&write.requests);
+            self.proposed_bytes = self.proposed_bytes.saturating_add(bytes);
         }
     }
 
@@ -184,11 +186,14 @@ impl Intake {
             }
         }
         for entry in entries {
-            self.pending = self.pending.saturating_add(COPIES * entry.data.len() as u64);
+            self.pending_bytes = self
+                .pending_bytes
+                .saturating_add(DISK_BYTES_PER_WRITTEN_BYTE * entry.data.len() as u64);
             if self.room.is_tight
                 && let Ok(command) = RaftCmdRequest::decode(entry.data.clone())
             {
-                self.pending = self.pending.saturating_add(self.page_bytes(&command.requests));
+                self.pending_bytes =
+                    self.pending_bytes.saturating_add(self.page_bytes(&command.requests));
             }
         }
         true
@@ -201,11 +206,14 @@ impl Intake {
         let Some((metadata, data)) = snapshot.and_then(label) else { return false };
         let (region, files) = (message.region_id, data.meta.unwrap_or_default().cf_files);
         let bytes = files.iter().map(|file| file.size).fold(0, u64::saturating_add);
-        let (id, need) = ((region, metadata.index), bytes.saturating_mul(SNAPSHOT_FACTOR));
-        let claimed = self.claims.values().map(|claim| claim.0).fold(need, u64::saturating_add);
-        let fits = self.claims.contains_key(&id) || claimed <= self.room.bytes + self.room.reusable;
+        let (id, need) =
+            ((region, metadata.index), bytes.saturating_mul(DISK_BYTES_PER_SNAPSHOT_BYTE));
+        let claimed =
+            self.reserved_space.values().map(|claim| claim.0).fold(need, u64::saturating_add);
+        let fits = self.reserved_space.contains_key(&id)
+            || claimed <= self.room.bytes + self.room.reusable_bytes;
         if fits && self.room.level != Some(Shortage::Full) {
-            self.claims.insert(id, (need, self.ticks));
+            self.reserved_space.insert(id, (need, self.ticks));
             return true;
         }
         if self.dropped.insert(region) {

@@ -38,17 +38,17 @@ use super::record::Record;
 use crate::scheduler::server::{DIALLED, OTHER_MEMBER};
 
 /// The pause between two searches, and the time limit for one.
-const PAUSE: Duration = Duration::from_millis(250);
-const PATIENCE: Duration = Duration::from_millis(500);
+const SEARCH_INTERVAL: Duration = Duration::from_millis(250);
+const SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The time limit for a search that finds a new scheduler. A member without a leader needs a second.
-const PATIENCE_FOR_NEW: Duration = Duration::from_secs(2);
+const NEW_SCHEDULER_SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The file in which a store keeps its scheduler's [`Roster`]. An invalid one counts as missing.
 const FILE: &str = "schedulers.json";
 
 /// The pause if there is a single scheduler, which may get more members.
-const PAUSE_ALONE: Duration = Duration::from_secs(1);
+const SINGLE_MEMBER_SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The maximum number of members that are taken from an answer.
 const MAX_MEMBERS: usize = 16;
@@ -69,7 +69,7 @@ pub(super) struct Members {
     given: BTreeSet<String>,
     security: Security,
     /// The cluster's id, from the store's directory or from the first leader.
-    cluster: Option<u64>,
+    cluster_id: Option<u64>,
     /// The members of the scheduler in use, and the address at which its leader has answered.
     roster: Roster,
     leader: String,
@@ -129,10 +129,10 @@ impl Members {
     /// changed. A later step reports damage.
     pub(super) fn recall(&mut self, data: &Path, address: &str) {
         let known = identity::read(data).ok().flatten().unwrap_or_default();
-        self.cluster = known.header.map(|header| header.cluster_id);
+        self.cluster_id = known.header.map(|header| header.cluster_id);
         let record = Record::load(data).unwrap_or_default();
         let last = known.store.and_then(|store| record.stores.get(&store.id));
-        let stays = self.cluster.is_some() && last.is_none_or(|last| last.address == address);
+        let stays = self.cluster_id.is_some() && last.is_none_or(|last| last.address == address);
         let saved = std::fs::read(self.file.insert(data.join(FILE))).ok().filter(|_| stays);
         self.roster = serde_json::from_slice(&saved.unwrap_or_default()).unwrap_or_default();
         self.connect_all(self.roster.clone());
@@ -174,7 +174,7 @@ impl Members {
     }
 
     fn is_ours(&self, answer: &GetMembersResponse) -> bool {
-        self.cluster.is_none_or(|ours| ours == cluster_of(answer))
+        self.cluster_id.is_none_or(|ours| ours == cluster_of(answer))
     }
 
     fn is_in_use(&self, answer: &GetMembersResponse) -> bool {
@@ -215,7 +215,7 @@ impl Members {
                 )));
             } else if stays && self.file.is_some() && leads(rival) {
                 // The next search tries again.
-                let _ = timeout(PATIENCE, self.stop_rival(&rival.0, &address)).await;
+                let _ = timeout(SEARCH_TIMEOUT, self.stop_rival(&rival.0, &address)).await;
             }
         }
         if !stays {
@@ -233,7 +233,7 @@ impl Members {
                 tracing::warn!(%error, "cannot save {FILE}: check the disk");
             }
         }
-        (self.cluster, self.roster, self.leader) = (Some(cluster_of(&answer)), roster, address);
+        (self.cluster_id, self.roster, self.leader) = (Some(cluster_of(&answer)), roster, address);
         Ok(((self.leader.clone(), self.clients[&self.leader].clone()), answer))
     }
 
@@ -266,7 +266,7 @@ impl Members {
                         self.connect_all(roster_of(&answer));
                     }
                     if self.is_ours(&answer) && !self.is_in_use(&answer) {
-                        patience = PATIENCE_FOR_NEW;
+                        patience = NEW_SCHEDULER_SEARCH_TIMEOUT;
                     }
                     answers.push((address, answer));
                 }
@@ -306,11 +306,13 @@ impl Members {
     /// Keeps `leader` up to date until its last receiver is dropped.
     pub(super) async fn follow(mut self, leader: watch::Sender<Leader>) {
         loop {
+            let is_group = self.clients.len() > 1;
+            let pause = if is_group { SEARCH_INTERVAL } else { SINGLE_MEMBER_SEARCH_INTERVAL };
             tokio::select! {
-                () = sleep(if self.clients.len() > 1 { PAUSE } else { PAUSE_ALONE }) => {}
+                () = sleep(pause) => {}
                 () = leader.closed() => return,
             }
-            let Ok((found, _)) = self.find_leader(PATIENCE).await else { continue };
+            let Ok((found, _)) = self.find_leader(SEARCH_TIMEOUT).await else { continue };
             let is_new = found.0 != leader.borrow().0;
             if is_new {
                 tracing::info!(leader = found.0, "the scheduler has a new leader");

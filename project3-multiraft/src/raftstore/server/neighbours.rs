@@ -25,7 +25,7 @@ use super::pd::{Pd, PdError};
 use super::record::{Record, STAMP};
 
 /// The time limit for a request to the scheduler.
-const TIMEOUT: Duration = Duration::from_secs(1);
+const SCHEDULER_CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The time limit for a starting store's request to another store. A busy store must have time to
 /// answer. Stores that start together wait this long for each other.
@@ -124,7 +124,11 @@ impl Stores {
         let request = GetStoreRequest { header: Some(self.pd.header()), store_id: store };
         let late = |_| Status::deadline_exceeded("the scheduler did not respond in time");
         let asking = self.pd.call(async |client| client.get_store(request).await);
-        Ok(timeout(TIMEOUT, asking).await.map_err(late)??.store.map(|store| store.address))
+        Ok(timeout(SCHEDULER_CALL_TIMEOUT, asking)
+            .await
+            .map_err(late)??
+            .store
+            .map(|store| store.address))
     }
 }
 

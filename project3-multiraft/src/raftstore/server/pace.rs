@@ -17,11 +17,11 @@ pub const WAY_OUT_OF_OVERLOAD: &str = "it recovers by itself when its idle regio
     lasts, use a release build, give the store more cores, or add stores";
 
 /// The time between two ticks as a multiple of a tick's duration, if all regions sleep.
-const ASLEEP_FACTOR: u64 = 4;
+const ASLEEP_TICK_GAP_FACTOR: u64 = 4;
 
 /// The same if all regions are awake. Their messages cost several times as much as the tick, and
 /// other stores may share the core. The number comes from trials with three stores on one core.
-const AWAKE_FACTOR: u64 = 24;
+const AWAKE_TICK_GAP_FACTOR: u64 = 24;
 
 /// A tick is slow if the next one must wait for longer than this.
 const MAX_USUAL_DELAY: Micros = 2 * TICK;
@@ -66,7 +66,8 @@ impl Pace {
         let cost = took.min(self.last_took);
         self.last_took = took;
         let awake_cost = cost * awake as u64 / regions.max(1) as u64;
-        let delay = ASLEEP_FACTOR * cost + (AWAKE_FACTOR - ASLEEP_FACTOR) * awake_cost;
+        let delay = ASLEEP_TICK_GAP_FACTOR * cost
+            + (AWAKE_TICK_GAP_FACTOR - ASLEEP_TICK_GAP_FACTOR) * awake_cost;
         self.next_tick = began + delay;
 
         self.slow_since = (delay > MAX_USUAL_DELAY).then(|| self.slow_since.unwrap_or(began));

@@ -24,16 +24,16 @@ use crate::process::AnyError;
 use crate::raftstore::raw_splits::RAW_ONLY;
 
 /// The pause between two attempts to reach the scheduler.
-pub(super) const PAUSE: Duration = Duration::from_millis(500);
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The number of attempts to reach the scheduler per line in the log.
-const ATTEMPTS_PER_LINE: u64 = 20;
+const ATTEMPTS_PER_LOG_LINE: u64 = 20;
 
 /// The time limit for one attempt.
-const ATTEMPT: Duration = Duration::from_secs(2);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The maximum time that [`Pd::connect`] waits for the scheduler.
-const TIMEOUT: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The reason why a call to the scheduler has no usable answer.
 #[derive(Debug, thiserror::Error)]
@@ -77,15 +77,15 @@ pub(super) struct Retries(u32);
 
 impl Retries {
     /// Enough pauses for the scheduler to elect a new leader.
-    const LIMIT: u32 = 8;
+    const MAX_RETRIES: u32 = 8;
 
     /// Pauses after a failed call to the scheduler. Returns any other error, and the last one.
     pub(super) async fn wait(&mut self, error: AnyError) -> Result<(), AnyError> {
         self.0 += 1;
-        if self.0 > Self::LIMIT || !matches!(error.downcast_ref(), Some(PdError::Failed(_))) {
+        if self.0 > Self::MAX_RETRIES || !matches!(error.downcast_ref(), Some(PdError::Failed(_))) {
             return Err(error);
         }
-        sleep(PAUSE).await;
+        sleep(RETRY_INTERVAL).await;
         Ok(())
     }
 }
@@ -119,7 +119,7 @@ answers! {
 #[derive(Clone)]
 pub struct Pd {
     leader: watch::Receiver<Leader>,
-    cluster: u64,
+    cluster_id: u64,
     is_raw_only: bool,
     security: Security,
 }
@@ -154,12 +154,14 @@ impl Pd {
 
     /// Works like [`Pd::connect`], with this encryption. Later connections to stores use it, too.
     pub async fn connect_with(address: &str, security: &Security) -> Result<Pd, String> {
-        tokio::time::timeout(TIMEOUT, Self::wait_for(address, security)).await.map_err(|_| {
-            format!(
-                "`scheduler` is {address}: no response for {} s. Check that it runs there",
-                TIMEOUT.as_secs()
-            )
-        })?
+        tokio::time::timeout(CONNECT_TIMEOUT, Self::wait_for(address, security)).await.map_err(
+            |_| {
+                format!(
+                    "`scheduler` is {address}: no response for {} s. Check that it runs there",
+                    CONNECT_TIMEOUT.as_secs()
+                )
+            },
+        )?
     }
 
     /// Connects without a time limit, so that servers can be started in any order.
@@ -181,12 +183,12 @@ impl Pd {
         }
         let mut attempts = 0_u64;
         let (first, answer) = loop {
-            match members.find_leader(ATTEMPT).await {
+            match members.find_leader(ATTEMPT_TIMEOUT).await {
                 Ok(found) => break found,
                 Err(status) if status.code() == Code::Aborted => {
                     return Err(status.message().into());
                 }
-                Err(status) if attempts.is_multiple_of(ATTEMPTS_PER_LINE) => tracing::warn!(
+                Err(status) if attempts.is_multiple_of(ATTEMPTS_PER_LOG_LINE) => tracing::warn!(
                     address,
                     error = with_causes(&status),
                     "waiting for the scheduler: {}",
@@ -195,13 +197,13 @@ impl Pd {
                 Err(_) => {}
             }
             attempts += 1;
-            sleep(PAUSE).await;
+            sleep(RETRY_INTERVAL).await;
         };
         let is_raw_only = answer.leader.is_some_and(|leader| leader.name.ends_with(RAW_ONLY));
         let cluster = answer.header.map_or(0, |header| header.cluster_id);
         let (changes, leader) = watch::channel(first);
         tokio::spawn(task(members.follow(changes)));
-        Ok(Pd { leader, cluster, is_raw_only, security: security.clone() })
+        Ok(Pd { leader, cluster_id: cluster, is_raw_only, security: security.clone() })
     }
 
     /// Runs `work` until it ends, or until the scheduler has another leader. A leader that was paused
@@ -244,8 +246,8 @@ impl Pd {
     /// [`PdError::Foreign`], also for an answer without a header, or [`PdError::Refused`].
     pub fn check<A: PdAnswer>(&self, answer: A) -> Result<A, PdError> {
         let ResponseHeader { cluster_id, error } = answer.header().cloned().unwrap_or_default();
-        if cluster_id != self.cluster {
-            return Err(PdError::Foreign { ours: self.cluster, theirs: cluster_id });
+        if cluster_id != self.cluster_id {
+            return Err(PdError::Foreign { ours: self.cluster_id, theirs: cluster_id });
         }
         error.map_or(Ok(answer), |error| Err(PdError::Refused(error)))
     }
@@ -266,11 +268,11 @@ impl Pd {
 
     /// Returns the cluster's id.
     pub fn cluster(&self) -> u64 {
-        self.cluster
+        self.cluster_id
     }
 
     /// Returns the header that every request needs.
     pub fn header(&self) -> RequestHeader {
-        RequestHeader { cluster_id: self.cluster, ..Default::default() }
+        RequestHeader { cluster_id: self.cluster_id, ..Default::default() }
     }
 }

@@ -23,22 +23,22 @@ use tonic::Status;
 
 use super::driver::{Counts, Inputs, Order};
 use super::identity::announce;
-use super::pd::{PAUSE, Pd, PdError};
+use super::pd::{Pd, PdError, RETRY_INTERVAL};
 use super::space::Disk;
 use crate::raftstore::ToScheduler;
 
 /// The maximum number of reports that wait for the scheduler.
-const QUEUE: usize = 4096;
+const MAX_QUEUED_REPORTS: usize = 4096;
 
 /// The interval between two heartbeats of a store.
-const ALIVE: Duration = Duration::from_secs(2);
+const STORE_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The time that other stores need to connect to a new process. A leadership that moved here
 /// earlier would leave its region without service until then.
-const WARM_UP: Duration = Duration::from_millis(1500);
+const WARM_UP_DELAY: Duration = Duration::from_millis(1500);
 
 /// The number of heartbeats without new counts after which the loop itself counts as stuck.
-const BLOCKED_BEATS: u32 = 3;
+const HEARTBEATS_UNTIL_STUCK: u32 = 3;
 
 /// The loop's queue to the scheduler.
 pub(super) struct Reports {
@@ -48,7 +48,7 @@ pub(super) struct Reports {
 impl Reports {
     /// Starts the task that sends the reports. Must be called on a tokio runtime.
     pub(super) fn new(pd: Pd, inputs: Inputs) -> Self {
-        let (queue, waiting) = channel(QUEUE);
+        let (queue, waiting) = channel(MAX_QUEUED_REPORTS);
         tokio::spawn(task(report(pd, waiting, inputs)));
         Reports { queue }
     }
@@ -68,7 +68,7 @@ async fn report(pd: Pd, mut waiting: Receiver<ToScheduler>, inputs: Inputs) {
                 tracing::debug!(error = with_causes(&status), "the scheduler is unreachable");
             }
         }
-        sleep(PAUSE).await;
+        sleep(RETRY_INTERVAL).await;
         // These reports are outdated.
         while waiting.try_recv().is_ok() {}
     }
@@ -80,7 +80,7 @@ async fn converse(
     waiting: &mut Receiver<ToScheduler>,
     inputs: &Inputs,
 ) -> Result<(), Status> {
-    let (beats, stream) = channel::<RegionHeartbeatRequest>(QUEUE);
+    let (beats, stream) = channel::<RegionHeartbeatRequest>(MAX_QUEUED_REPORTS);
     #[expect(clippy::disallowed_methods, reason = "each order is checked")]
     let answer = pd.client().region_heartbeat(ReceiverStream::new(stream)).await?;
     let mut orders = answer.into_inner();
@@ -147,9 +147,9 @@ pub(super) async fn live(
     // This is outside the core, so it may read the machine's clock.
     let seconds = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let start_time = u32::try_from(seconds).unwrap_or(u32::MAX);
-    let (mut beats, mut is_stopping) = (Stop::new().beats(ALIVE), false);
+    let (mut beats, mut is_stopping) = (Stop::new().beats(STORE_HEARTBEAT_INTERVAL), false);
     let (mut silent_beats, mut was_unreachable) = (0, false);
-    let warm_at = tokio::time::Instant::now() + WARM_UP;
+    let warm_at = tokio::time::Instant::now() + WARM_UP_DELAY;
     loop {
         tokio::select! {
             _ = beats.wait() => {}
@@ -157,11 +157,18 @@ pub(super) async fn live(
         }
         // The loop reads the log and writes small commits itself, so the disk can block it.
         silent_beats = if matches!(counts.has_changed(), Ok(true)) { 0 } else { silent_beats + 1 };
-        if silent_beats == BLOCKED_BEATS {
+        if silent_beats == HEARTBEATS_UNTIL_STUCK {
             tracing::error!("the store's loop is stuck, so other stores take over: check the disk");
         }
         let Counts {
-            regions, sending, is_stuck, is_overloaded, level, reserve, unsplittable, ..
+            regions,
+            sending_snapshots: sending,
+            is_stuck,
+            is_overloaded,
+            level,
+            reserve_bytes: reserve,
+            unsplittable_region_id: unsplittable,
+            ..
         } = *counts.borrow_and_update();
         // A capacity of 0 means that the size is unknown.
         let Disk { capacity, available } = Disk::measure(&data).unwrap_or_default();
@@ -175,7 +182,7 @@ pub(super) async fn live(
             used_size: used(&data),
             region_count: u32::try_from(regions).unwrap_or(u32::MAX),
             sending_snap_count: u32::try_from(sending).unwrap_or(u32::MAX),
-            is_busy: is_stuck || silent_beats >= BLOCKED_BEATS,
+            is_busy: is_stuck || silent_beats >= HEARTBEATS_UNTIL_STUCK,
             is_overloaded,
             // The protocol has no other field that means "give me no leaders".
             is_stopping: is_stopping || tokio::time::Instant::now() < warm_at,

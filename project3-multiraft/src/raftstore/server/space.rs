@@ -78,10 +78,10 @@ const MARGIN_BYTES: u64 = 16 << 20;
 
 /// The time for which a file's copy still counts as free after it has replaced the file. The old
 /// file takes space until its last reader is gone.
-const LINGER: Duration = Duration::from_secs(2);
+const OLD_FILE_GRACE_PERIOD: Duration = Duration::from_secs(2);
 
 /// The shortest pause between two counts of the free pages.
-const PAUSE: Duration = Duration::from_secs(2);
+const MIN_PAGE_COUNT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The size of a disk and its free space, in bytes.
 #[derive(Debug, Clone, Copy, Default)]
@@ -105,7 +105,7 @@ pub(super) struct Space {
     spare: Spare,
     storage: Arc<RaftStorage<Inputs>>,
     /// The operator's choice of a reserve, in bytes.
-    wanted: Option<u64>,
+    configured_reserve_bytes: Option<u64>,
     /// The size of the free pages at the last count, and the time of the next count.
     counted: (u64, Instant),
     /// True if the free pages count as space.
@@ -117,7 +117,7 @@ pub(super) struct Space {
     /// The bytes that the file system has left, if it tells.
     pub(super) available: Option<u64>,
     /// The reserve for the disk's current size, in bytes.
-    pub(super) reserve: u64,
+    pub(super) reserve_bytes: u64,
     pub(super) room: Room,
 }
 
@@ -127,7 +127,7 @@ impl Space {
         kv: Engine,
         spare: Spare,
         storage: Arc<RaftStorage<Inputs>>,
-        wanted: Option<u64>,
+        configured_reserve_bytes: Option<u64>,
     ) -> Self {
         let counted = (0, Instant::now());
         let mut space = Space {
@@ -135,13 +135,13 @@ impl Space {
             kv,
             spare,
             storage,
-            wanted,
+            configured_reserve_bytes,
             counted,
             needs_count: false,
             counting: None,
             without_copy: (0, Instant::now()),
             available: None,
-            reserve: 0,
+            reserve_bytes: 0,
             room: Room::default(),
         };
         space.check(0);
@@ -156,7 +156,7 @@ impl Space {
     /// Returns the size above which a short store's logs are truncated completely. That costs a
     /// slow member a snapshot, so it begins only at the floor.
     pub(super) fn log_budget(&self) -> u64 {
-        if self.room.level >= Some(Shortage::Floor) { self.reserve / 8 } else { u64::MAX }
+        if self.room.level >= Some(Shortage::Floor) { self.reserve_bytes / 8 } else { u64::MAX }
     }
 
     /// Measures the space, and tells the storage about a change. It does not wait for the disk.
@@ -167,7 +167,7 @@ impl Space {
         self.available = disk.map(|disk| disk.available);
         let Disk { capacity, available } = disk.unwrap_or(ENDLESS);
         let default_reserve = RESERVE_BYTES.min(capacity / 4);
-        self.reserve = self.wanted.unwrap_or(default_reserve);
+        self.reserve_bytes = self.configured_reserve_bytes.unwrap_or(default_reserve);
         // Entries may still have to go from the journal into the log's table, and into the data.
         let need = (1 << 20) + 2 * log_bytes + path.metadata().map_or(0, |file| file.len() / 8);
         let margin = need.min(MARGIN_BYTES).min(capacity / 16);
@@ -176,7 +176,7 @@ impl Space {
         // A shrink returns its space soon, and ends early if the disk gets full.
         let copy_size = |name: &str| size_on_disk(&path.with_file_name(name));
         if let Some(copy) = copy_size("kv.copy").or_else(|| copy_size("raft.copy")) {
-            self.without_copy = (available + copy, Instant::now() + LINGER);
+            self.without_copy = (available + copy, Instant::now() + OLD_FILE_GRACE_PERIOD);
         } else if self.without_copy.1 <= Instant::now() {
             self.without_copy.0 = 0;
         }
@@ -185,12 +185,17 @@ impl Space {
         let reusable = self.counted.0 / 2;
         let limits = [
             (Shortage::Full, available < margin),
-            (Shortage::Floor, free + reusable < self.reserve / 2),
-            (Shortage::Short, free + reusable < self.reserve),
+            (Shortage::Floor, free + reusable < self.reserve_bytes / 2),
+            (Shortage::Short, free + reusable < self.reserve_bytes),
         ];
         let level = limits.into_iter().find_map(|(level, is_below)| is_below.then_some(level));
         let is_tight = level.is_some() || available < default_reserve;
-        let room = Room { level, is_tight, bytes: available.saturating_sub(margin), reusable };
+        let room = Room {
+            level,
+            is_tight,
+            bytes: available.saturating_sub(margin),
+            reusable_bytes: reusable,
+        };
         if level != std::mem::replace(&mut self.room, room).level {
             let why = level.map(|level| self.refusal(level));
             tracing::warn!("{}", why.as_deref().unwrap_or("the disk has enough space again"));
@@ -210,9 +215,9 @@ impl Space {
     /// Takes the result of a finished count, which matters only while it can decide the level.
     fn note_count(&mut self, free: u64) {
         if let Some(thread) = self.counting.take_if(|thread| thread.is_finished()) {
-            self.counted = thread.join().unwrap_or((0, Instant::now() + PAUSE));
+            self.counted = thread.join().unwrap_or((0, Instant::now() + MIN_PAGE_COUNT_INTERVAL));
         }
-        self.needs_count = (self.reserve / 4..self.reserve).contains(&free);
+        self.needs_count = (self.reserve_bytes / 4..self.reserve_bytes).contains(&free);
         if !self.needs_count {
             self.counted.0 = 0;
         }
@@ -223,7 +228,10 @@ impl Space {
         if self.needs_count && self.counting.is_none() && self.counted.1 <= Instant::now() {
             let (kv, began) = (self.kv.clone(), Instant::now());
             let count = move || {
-                (free_pages(&kv).unwrap_or(0), Instant::now() + PAUSE + 10 * began.elapsed())
+                (
+                    free_pages(&kv).unwrap_or(0),
+                    Instant::now() + MIN_PAGE_COUNT_INTERVAL + 10 * began.elapsed(),
+                )
             };
             self.counting = thread::Builder::new().name("free pages".into()).spawn(count).ok();
         }

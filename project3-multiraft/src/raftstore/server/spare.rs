@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 const FILE: &str = "spare";
 
 /// The time until the file may grow to its full size, after a start or a failed attempt.
-const PAUSE: Duration = Duration::from_secs(60);
+const GROW_DELAY: Duration = Duration::from_secs(60);
 
 /// The spare file of a store.
 pub(super) struct Spare {
@@ -38,7 +38,7 @@ impl Spare {
     pub(super) fn release(data: &Path) -> Spare {
         let path = data.join(FILE);
         let limit = super::space::size_on_disk(&path).filter(|&size| size > 0);
-        let limit = (limit.map_or(u64::MAX, |size| size / 4), Instant::now() + PAUSE);
+        let limit = (limit.map_or(u64::MAX, |size| size / 4), Instant::now() + GROW_DELAY);
         if let Err(error) = fs::remove_file(&path)
             && error.kind() != io::ErrorKind::NotFound
         {
@@ -52,7 +52,7 @@ impl Spare {
         if let Some(thread) = self.growing.take_if(|thread| thread.is_finished()) {
             match thread.join() {
                 Ok(Some(size)) => self.size = size,
-                _ => self.limit = (self.size, Instant::now() + PAUSE),
+                _ => self.limit = (self.size, Instant::now() + GROW_DELAY),
             }
             // `available` may be from before the file grew.
             return;

@@ -14,19 +14,19 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::identity::announce;
 use super::neighbours::{DirectoryConflict, Stores};
-use super::pd::PAUSE;
+use super::pd::RETRY_INTERVAL;
 use super::record::{FILE, Record};
 use super::replace::older_copy;
 use crate::process::AnyError;
 
 /// The interval between two updates from the scheduler, and the time limit for each.
-const EVERY: Duration = Duration::from_secs(2);
+const STAMP_UPDATE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The number of updates per new stamp. Each stamp costs an fsync here and in the scheduler.
 const UPDATES_PER_STAMP: u32 = 3;
 
 /// The time for which a store waits until the scheduler gives it the address of a silent store.
-const ADDRESS_PATIENCE: Duration = Duration::from_secs(8);
+const ADDRESS_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The error of a process whose store runs in another process, too.
 #[derive(Debug, thiserror::Error)]
@@ -104,9 +104,9 @@ pub(super) async fn renew(stores: &Stores, data: &Path, about: &mut Store) -> Re
     let mut announced = announce(about, previous, &stores.pd).await;
     while announced.as_ref().is_err_and(|error| error.is(ErrorType::DuplicatedEntry))
         && is_known
-        && began.elapsed() < ADDRESS_PATIENCE
+        && began.elapsed() < ADDRESS_TIMEOUT
     {
-        sleep(PAUSE).await;
+        sleep(RETRY_INTERVAL).await;
         announced = announce(about, previous, &stores.pd).await;
     }
     match announced {
@@ -141,9 +141,10 @@ pub(super) async fn maintain(
         (record.stores.len(), removed, record.gc_safe_point)
     };
     let (mut saved, mut updates) = (urgent(), 0);
-    let mut beats = stop.beats(EVERY);
+    let mut beats = stop.beats(STAMP_UPDATE_INTERVAL);
     while beats.wait().await {
-        let is_updated = matches!(timeout(EVERY, stores.update()).await, Ok(Ok(())));
+        let is_updated =
+            matches!(timeout(STAMP_UPDATE_INTERVAL, stores.update()).await, Ok(Ok(())));
         let own = about.last_heartbeat;
         // A store that is cut off from the scheduler may still take part in Raft.
         let is_replaced = stores.record().stamp(about.id) > own;

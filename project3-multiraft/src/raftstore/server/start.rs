@@ -186,7 +186,7 @@ impl StoreServer {
         let (done, dones) = mpsc::unbounded_channel();
         let (counts, counted) = watch::channel(Counts {
             level: space.room.level,
-            reserve: space.reserve,
+            reserve_bytes: space.reserve_bytes,
             ..Counts::default()
         });
         let maintain = stamps::maintain(

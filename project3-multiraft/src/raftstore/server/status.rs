@@ -37,7 +37,7 @@ pub(super) struct Metrics {
     pub(super) short: IntGauge,
     pub(super) size: IntGaugeVec,
     /// The number of built snapshots that are kept, whether they are being sent or not.
-    pub(super) held: IntGauge,
+    pub(super) built_snapshots: IntGauge,
     /// The time that a request has waited for the loop.
     pub(super) propose: Histogram,
     /// The number of requests, by kind.
@@ -89,7 +89,7 @@ impl Registrar {
 }
 
 /// The upper bound of the first bucket for times, in seconds.
-const TIME: f64 = 0.000_05;
+const FIRST_BUCKET_SECONDS: f64 = 0.000_05;
 
 impl Metrics {
     pub(super) fn new(store: u64) -> prometheus::Result<Metrics> {
@@ -100,14 +100,15 @@ impl Metrics {
         all.0.register(Box::new(overloaded.clone()))?;
         let short = IntGauge::new("multiraft_disk_short", "1 while new values are refused.")?;
         all.0.register(Box::new(short.clone()))?;
-        let held = IntGauge::new("multiraft_snapshots_held", "Built snapshots that are kept.")?;
-        all.0.register(Box::new(held.clone()))?;
+        let built_snapshots =
+            IntGauge::new("multiraft_snapshots_held", "Built snapshots that are kept.")?;
+        all.0.register(Box::new(built_snapshots.clone()))?;
         Ok(Metrics {
             store,
             stuck,
             overloaded,
             short,
-            held,
+            built_snapshots,
             size: all.gauge("tikv_store_size_bytes", "Space on the disk.", "type")?,
             regions: all.gauge("tikv_raftstore_region_count", "Peers on this store.", "type")?,
             sleepers: all.gauge(
@@ -118,29 +119,29 @@ impl Metrics {
             propose: all.histogram(
                 "tikv_raftstore_request_wait_time_duration_secs",
                 "Time that a request waits for the loop.",
-                TIME,
+                FIRST_BUCKET_SECONDS,
             )?,
             proposals: all
                 .counter("tikv_raftstore_proposal_total", "Requests that reached the loop.")?,
             append: all.histogram(
                 "tikv_raftstore_append_log_duration_seconds",
                 "Time of a log commit, fsync included.",
-                TIME,
+                FIRST_BUCKET_SECONDS,
             )?,
             commit: all.histogram(
                 "tikv_raftstore_commit_log_duration_seconds",
                 "Time from a proposal to its commit.",
-                TIME,
+                FIRST_BUCKET_SECONDS,
             )?,
             apply: all.histogram(
                 "tikv_raftstore_apply_log_duration_seconds",
                 "Time of a data commit.",
-                TIME,
+                FIRST_BUCKET_SECONDS,
             )?,
             flush: all.histogram(
                 "multiraft_kv_flush_duration_seconds",
                 "Time of a synced data commit.",
-                TIME,
+                FIRST_BUCKET_SECONDS,
             )?,
             round: all.histogram(
                 "multiraft_round_effects",
@@ -159,7 +160,7 @@ impl Metrics {
             build: all.histogram(
                 "tikv_snapshot_build_time_duration_secs",
                 "Time to build a snapshot.",
-                TIME,
+                FIRST_BUCKET_SECONDS,
             )?,
             snapshot_size: all.histogram(
                 "tikv_snapshot_size",

@@ -4,7 +4,7 @@
 use super::Cluster;
 
 /// The number of regions in one check. It follows the replica checker through all of them.
-const REGIONS: usize = 64;
+const REGIONS_PER_CHECK: usize = 64;
 
 impl Cluster {
     /// Checks the stores, the operators and some regions.
@@ -17,11 +17,11 @@ impl Cluster {
             assert_eq!(*id, info.id(), "a store must be filed under its own id");
             let Some(on) = self.regions.on_store(*id) else { continue };
             let is_known = |region: &u64| self.regions.get(*region).is_some();
-            let mut some = on.leaders.iter().chain(&on.followers).take(REGIONS);
+            let mut some = on.leaders.iter().chain(&on.followers).take(REGIONS_PER_CHECK);
             assert!(some.all(is_known), "store {id} lists a region that is not in the map");
             assert!(on.pending.len() <= on.peers(), "store {id} has pending peers of no region");
         }
-        for info in self.regions.after(self.patrolled).take(REGIONS) {
+        for info in self.regions.after(self.patrolled).take(REGIONS_PER_CHECK) {
             let id = info.id();
             let holds = |holds: bool, rule: &str| assert!(holds, "region {id}: {rule}");
             holds(self.regions.overlaps(info).is_empty(), "regions must not overlap");

@@ -47,10 +47,10 @@ use super::{Cluster, refusal};
 use crate::scheduler::Millis;
 
 /// The time within which every running store reports.
-const LISTEN: Millis = 3_000;
+const REPORT_WINDOW_MS: Millis = 3_000;
 
 /// The maximum time that id allocation waits for a store that is down.
-const TIMEOUT: Millis = 30_000;
+const DOWN_STORE_TIMEOUT: Millis = 30_000;
 
 /// The gap above the largest reported timestamp. Stores ask for a timestamp every second and save
 /// it every two seconds. So a report may be older by that much, and by a little more under load.
@@ -60,7 +60,7 @@ pub const UNREPORTED: Millis = 5_000;
 pub const MAX_AHEAD: Millis = 24 * 60 * 60 * 1_000;
 
 /// A timestamp that is too far ahead is forgotten if its store does not repeat it within this time.
-const FORGET: Millis = 5_000;
+const FUTURE_TIMESTAMP_TTL: Millis = 5_000;
 
 /// The reports of the stores since the start.
 ///
@@ -87,7 +87,7 @@ pub(super) struct Restart {
     ahead: BTreeMap<u64, Millis>,
     /// The largest reported timestamp, physical and logical part in one number, or 0 if there is
     /// none.
-    seen: u64,
+    max_reported_ts: u64,
 }
 
 impl Restart {
@@ -102,7 +102,7 @@ impl Restart {
             all_regions: !was_open,
             without_time: stores,
             ahead: BTreeMap::new(),
-            seen: 0,
+            max_reported_ts: 0,
         }
     }
 
@@ -177,18 +177,19 @@ impl Cluster {
         let restart = &mut self.restart;
         let Some(since) = restart.since else { return };
         let waited = now.saturating_sub(since);
-        let all = restart.without_peers.is_empty() || restart.all_regions || waited >= TIMEOUT;
-        if !restart.ids && waited >= LISTEN && all {
+        let all =
+            restart.without_peers.is_empty() || restart.all_regions || waited >= DOWN_STORE_TIMEOUT;
+        if !restart.ids && waited >= REPORT_WINDOW_MS && all {
             restart.ids = true;
             self.ids.leave_gap(&mut self.outbox);
             tracing::info!(missing = ?restart.without_peers, "ids are available after the restart");
         }
-        restart.ahead.retain(|_, said| now.saturating_sub(*said) < FORGET);
-        let all = restart.without_time.is_empty() || waited >= LISTEN;
+        restart.ahead.retain(|_, said| now.saturating_sub(*said) < FUTURE_TIMESTAMP_TTL);
+        let all = restart.without_time.is_empty() || waited >= REPORT_WINDOW_MS;
         if !restart.timestamps && all && restart.ahead.is_empty() {
             restart.timestamps = true;
-            if restart.seen > 0 {
-                self.tso.skip(restart.seen.saturating_add(UNREPORTED << 18));
+            if restart.max_reported_ts > 0 {
+                self.tso.skip(restart.max_reported_ts.saturating_add(UNREPORTED << 18));
             }
             tracing::info!(missing = ?restart.without_time, "timestamps are available again");
         }
@@ -282,7 +283,7 @@ impl Cluster {
         if self.restart.timestamps {
             self.tso.skip(whole);
         }
-        self.restart.seen = self.restart.seen.max(whole);
+        self.restart.max_reported_ts = self.restart.max_reported_ts.max(whole);
         self.restart.ahead.remove(&store);
         self.restart.without_time.remove(&store);
         self.heard(store, now);

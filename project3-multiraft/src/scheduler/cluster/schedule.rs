@@ -23,15 +23,15 @@ use crate::scheduler::store::StoreInfo;
 use crate::scheduler::{Millis, saved};
 
 /// An order is sent again after this time, even if the region has not reported.
-const RESEND: Millis = 5_000;
+const ORDER_RESEND_INTERVAL: Millis = 5_000;
 
 /// After a restart, the schedulers start when this percentage of the regions has reported ...
 const PREPARED_PERCENT: usize = 80;
 /// ... or when this much time has passed.
-const PREPARED_TIME: Millis = 5 * 60_000;
+const PREPARATION_TIMEOUT: Millis = 5 * 60_000;
 
 /// The maximum number of leaders that leave short stores at a time.
-const EVICTIONS: usize = 64;
+const MAX_LEADER_EVICTIONS: usize = 64;
 
 impl Cluster {
     /// Runs the periodic work. Call this about every second. `now` is uptime, which never steps
@@ -73,7 +73,8 @@ impl Cluster {
     /// Sends orders again that had no effect yet, and ends operators that have reached their
     /// timeout.
     fn push(&mut self, now: Millis) {
-        let overdue = |operator: &&Operator| now.saturating_sub(operator.ordered) >= RESEND;
+        let overdue =
+            |operator: &&Operator| now.saturating_sub(operator.ordered) >= ORDER_RESEND_INTERVAL;
         let regions: Vec<u64> =
             self.operators.running().filter(overdue).map(|operator| operator.region).collect();
         for region in regions {
@@ -87,7 +88,7 @@ impl Cluster {
     fn is_prepared(&mut self, now: Millis) -> bool {
         if !self.prepared {
             let heard = self.regions.iter().filter(|info| info.leader.is_some()).count();
-            let waited = now.saturating_sub(self.opened) >= PREPARED_TIME;
+            let waited = now.saturating_sub(self.opened) >= PREPARATION_TIMEOUT;
             self.prepared = heard * 100 >= self.regions.len() * PREPARED_PERCENT || waited;
         }
         self.prepared
@@ -107,7 +108,7 @@ impl Cluster {
             // After a refusal, the next tick tries again.
             let _ = self.propose(Proposal { region, kind: Kind::Replica, why, changes }, now);
         }
-        self.run(Kind::Leader, EVICTIONS, evict_leader, now);
+        self.run(Kind::Leader, MAX_LEADER_EVICTIONS, evict_leader, now);
     }
 
     /// Lets the replica checker look at the next regions, ordered by id. After the last one it

@@ -128,13 +128,13 @@ pub(super) struct Round {
 struct Leading {
     term: u64,
     /// The tick at which it began.
-    since: u64,
+    since_tick: u64,
     /// The map, with all writes that this leader has proposed.
     cluster: Cluster,
     /// The index of the last entry that answers must wait for.
-    promised: u64,
+    awaited_index: u64,
     /// The index of the last entry with a bound on timestamps, or 0.
-    bound: u64,
+    tso_bound_index: u64,
     /// The orders that have no ticket yet.
     orders: Vec<RegionHeartbeatResponse>,
     /// Ordered by ticket. Raft's limit on waiting reads and [`STUCK_TICKS`] bound this queue.
@@ -174,7 +174,7 @@ pub(super) struct Member {
     /// The term and the commit index of the last heartbeat that was beyond this member's log.
     lost: (u64, u64),
     /// The tick from which an older copy of this member's disk is reported again.
-    warns_at: u64,
+    next_warning_tick: u64,
     /// The last ticket that was issued, and the last one that a majority has confirmed.
     issued: Ticket,
     confirmed: Ticket,
@@ -205,7 +205,7 @@ impl Member {
     /// The log cannot be read, or is damaged.
     pub(super) fn open(mut setup: Setup, log: &dyn LogStore) -> Result<Member> {
         let (state, storage) = State::load(log, setup.raft.id)?;
-        (setup.raft.id, setup.raft.applied) = (state.id, state.snapshot_index);
+        (setup.raft.id, setup.raft.applied) = (state.member_id, state.snapshot_index);
         Ok(Member {
             node: MemberNode::new(setup.raft.clone(), storage)?,
             retention: Retention {
@@ -222,7 +222,7 @@ impl Member {
             is_current: false,
             is_removed: false,
             lost: (0, 0),
-            warns_at: 0,
+            next_warning_tick: 0,
             issued: 0,
             confirmed: 0,
             ticks: 0,
@@ -249,10 +249,10 @@ impl Member {
             }
             let index = self.node.raft().log.last_index();
             if outbox.must_sync {
-                leading.promised = index;
+                leading.awaited_index = index;
             }
             if outbox.writes.iter().any(|write| write.key == saved::TSO_BOUND) {
-                leading.bound = index;
+                leading.tso_bound_index = index;
             }
         }
         for order in outbox.orders {
@@ -267,8 +267,8 @@ impl Member {
     pub(super) fn ticket(&mut self, needs: Needs) -> Option<Ticket> {
         let leading = self.leading.as_mut()?;
         let (index, orders) = match needs {
-            Needs::AllWrites => (leading.promised, take(&mut leading.orders)),
-            Needs::TimestampBound => (leading.bound, Vec::new()),
+            Needs::AllWrites => (leading.awaited_index, take(&mut leading.orders)),
+            Needs::TimestampBound => (leading.tso_bound_index, Vec::new()),
             Needs::NoWrites => (0, Vec::new()),
         };
         self.issued += 1;
@@ -318,7 +318,7 @@ impl Member {
     /// # Errors
     /// A text with both members.
     pub(super) fn check_receivers(&self, envelopes: &[Envelope]) -> Result<(), String> {
-        let (own, address) = (self.state.id, &self.setup.address);
+        let (own, address) = (self.state.member_id, &self.setup.address);
         match envelopes.iter().find(|envelope| envelope.to != 0 && envelope.to != own) {
             Some(Envelope { to, .. }) => {
                 Err(format!("the call is for member {to}, but this is member {own} at {address}"))
@@ -348,7 +348,7 @@ impl Member {
     /// The member is broken.
     pub(super) fn receive(&mut self, envelope: Envelope) -> Result<()> {
         let Envelope { from, address, to, is_current, content, retention } = envelope;
-        let is_for_me = to == self.state.id;
+        let is_for_me = to == self.state.member_id;
         match content {
             _ if self.is_stuck() => {}
             Some(Content::Removed(_)) => self.is_removed |= is_for_me,
@@ -388,7 +388,7 @@ impl Member {
 
     /// Returns true if this member believes that it leads. It may not serve yet.
     pub(super) fn is_leader(&self) -> bool {
-        self.node.raft().leader_id() == self.state.id
+        self.node.raft().leader_id() == self.state.member_id
     }
 
     /// Returns the id and the address of the leader, if one is known.
@@ -404,7 +404,7 @@ impl Member {
 
     /// Returns the address under which the group knows this member, if it does.
     pub(super) fn known_address(&self) -> Option<&str> {
-        self.state.address(self.state.id)
+        self.state.address(self.state.member_id)
     }
 
     /// Returns the value of a saved key, as of the last applied entry.
@@ -414,7 +414,7 @@ impl Member {
 
     /// Returns true if this member has learned that it was removed. It must then stop.
     pub(super) fn is_removed(&self) -> bool {
-        self.is_removed || self.state.was_removed(self.state.id)
+        self.is_removed || self.state.was_removed(self.state.member_id)
     }
 
     fn is_stuck(&self) -> bool {
@@ -423,7 +423,7 @@ impl Member {
 
     fn send(&mut self, receiver: String, to: u64, content: Content) {
         let envelope = Envelope {
-            from: self.state.id,
+            from: self.state.member_id,
             address: self.setup.address.clone(),
             to,
             is_current: self.is_current,

@@ -36,7 +36,7 @@ impl Member {
     fn retentions(&self) -> impl Iterator<Item = (&str, Retention)> {
         self.state.members().filter_map(|(id, address)| {
             let saved = || Retention::decode(&self.state.get(&retention_key(id))?[..]).ok();
-            Some((address, if id == self.state.id { self.retention } else { saved()? }))
+            Some((address, if id == self.state.member_id { self.retention } else { saved()? }))
         })
     }
 

@@ -32,7 +32,7 @@ const WARN_TICKS: u64 = 200;
 
 impl Member {
     pub(super) fn tick_roster(&mut self) -> Result<()> {
-        let oldest = self.ticks.saturating_sub(self.patience());
+        let oldest = self.ticks.saturating_sub(self.down_after_ticks());
         self.heard.retain(|_, (_, tick)| *tick >= oldest);
         self.watch_logs();
         if self.node.raft().promotable() {
@@ -46,7 +46,7 @@ impl Member {
     }
 
     /// Returns the ticks without a message after which a member counts as down.
-    fn patience(&self) -> u64 {
+    fn down_after_ticks(&self) -> u64 {
         2 * self.setup.raft.election_tick
     }
 
@@ -76,8 +76,8 @@ impl Member {
         }
         let is_from_leader = matches!(kind, MessageType::MsgHeartbeat | MessageType::MsgAppend);
         let is_older = is_from_leader && message.term == self.lost.0 && last_index < self.lost.1;
-        if is_older && self.ticks >= self.warns_at {
-            self.warns_at = self.ticks + WARN_TICKS;
+        if is_older && self.ticks >= self.next_warning_tick {
+            self.next_warning_tick = self.ticks + WARN_TICKS;
             tracing::error!(
                 "this member's directory is an older copy: it lacks entries that the member has \
                  acknowledged. Start it on an empty directory, with --members"
@@ -90,8 +90,9 @@ impl Member {
     /// leader lists any.
     pub(in crate::scheduler) fn activity(&self) -> Vec<(String, bool)> {
         let Some(leading) = &self.leading else { return Vec::new() };
-        let is_recent = |tick: &u64| self.ticks <= tick + self.patience();
-        let answers = |id| id == self.state.id || leading.answered.get(&id).is_some_and(is_recent);
+        let is_recent = |tick: &u64| self.ticks <= tick + self.down_after_ticks();
+        let answers =
+            |id| id == self.state.member_id || leading.answered.get(&id).is_some_and(is_recent);
         let is_stalled =
             |id| leading.stored.get(&id).is_some_and(|(_, tick)| self.ticks > tick + STUCK_TICKS);
         let is_active =
@@ -164,8 +165,9 @@ impl Member {
             data.push(saved::raw_only());
         }
         self.state.extend(data);
-        self.state.set_member(self.state.id, Some(&self.setup.address));
-        let conf_state = Some(ConfState { voters: vec![self.state.id], ..Default::default() });
+        self.state.set_member(self.state.member_id, Some(&self.setup.address));
+        let conf_state =
+            Some(ConfState { voters: vec![self.state.member_id], ..Default::default() });
         let metadata = Some(SnapshotMetadata { conf_state, index: 1, term: 1 });
         let snapshot = Snapshot { data: self.state.encode(), metadata };
         self.round.log.ops.push(self.state.save(&snapshot));
@@ -216,13 +218,13 @@ impl Member {
     /// # Errors
     /// The reason and the next step.
     pub(in crate::scheduler) fn remove(&mut self, address: &str) -> Result<(), String> {
-        let since = self.leading.as_ref().map_or(self.ticks, |leading| leading.since);
+        let since = self.leading.as_ref().map_or(self.ticks, |leading| leading.since_tick);
         let Some((id, _)) = self.state.members().find(|(_, known)| *known == address) else {
             return Err(format!("{address} is not a member: `tinykv ctl scheduler` shows all"));
         };
-        let is_up = |id: &u64| *id == self.state.id || self.heard.contains_key(id);
+        let is_up = |id: &u64| *id == self.state.member_id || self.heard.contains_key(id);
         // A new leader has not had time to hear every member.
-        if is_up(&id) || self.ticks < since + self.patience() {
+        if is_up(&id) || self.ticks < since + self.down_after_ticks() {
             return Err(format!(
                 "{address} may be running: stop it, and repeat this in two seconds"
             ));
@@ -240,7 +242,7 @@ impl Member {
         let change =
             ConfChange { change_type: kind.into(), node_id, context, ..Default::default() };
         self.node.propose_conf_change(&change).map_err(|error| error.to_string())?;
-        leading.promised = self.node.raft().log.last_index();
+        leading.awaited_index = self.node.raft().log.last_index();
         Ok(())
     }
 }

@@ -11,7 +11,7 @@ use raftcore::{Role, Storage as _};
 use raftkv::Result;
 use raftkv::log_store::{LogBatch, LogOp};
 
-use super::state::{LOG, damaged};
+use super::state::{LOG_REGION_ID, damaged};
 use super::{Leading, Member, Needs, Round, Waiting};
 use crate::scheduler::{Cluster, Millis};
 
@@ -19,7 +19,7 @@ use crate::scheduler::{Cluster, Millis};
 #[derive(Debug, Default)]
 pub(super) struct Unsaved {
     /// The number of the last Ready in the write, or 0.
-    ready: u64,
+    ready_number: u64,
     messages: Vec<Message>,
     is_synced: bool,
     changes_members: bool,
@@ -66,7 +66,7 @@ impl Member {
             self.election_pace = (1 + (self.ticks - since) / 3).min(4 * self.election_pace);
         }
         saved.messages.into_iter().for_each(|message| self.send_raft(message));
-        Ok(self.node.mut_raw().on_persist_ready(saved.ready)?)
+        Ok(self.node.mut_raw().on_persist_ready(saved.ready_number)?)
     }
 
     /// Returns true while a change of members is not durable. Only heartbeats leave then (rule R3).
@@ -82,17 +82,17 @@ impl Member {
         let (storage, log) = (self.node.mut_raw().mut_store(), &mut self.round.log);
         if let Some(snapshot) = ready.snapshot.take() {
             self.state.restore(&snapshot)?;
-            log.ops.extend([LogOp::Clear { region: LOG }, self.state.save(&snapshot)]);
+            log.ops.extend([LogOp::Clear { region: LOG_REGION_ID }, self.state.save(&snapshot)]);
             storage.apply_snapshot(snapshot);
         }
         if !ready.entries.is_empty() {
-            log.ops.push(LogOp::Append { region: LOG, entries: ready.entries.clone() });
+            log.ops.push(LogOp::Append { region: LOG_REGION_ID, entries: ready.entries.clone() });
             storage.append(take(&mut ready.entries)).map_err(raftcore::Error::from)?;
         }
         if ready.must_sync || ready.hard_state.is_some() {
             let state = RaftLocalState { hard_state: Some(hard_state), last_index };
             log.ops.extend(self.state.save_id());
-            log.ops.push(LogOp::State { region: LOG, state });
+            log.ops.push(LogOp::State { region: LOG_REGION_ID, state });
             log.sync |= ready.must_sync;
             storage.set_hard_state(hard_state);
         }
@@ -101,7 +101,7 @@ impl Member {
             self.confirmed = self.confirmed.max(ticket);
         }
         let (messages, committed) = (take(&mut ready.messages), take(&mut ready.committed_entries));
-        self.unsaved.ready = ready.number;
+        self.unsaved.ready_number = ready.number;
         self.unsaved.messages.append(&mut ready.persisted_messages);
         self.node.mut_raw().advance_append_async(ready);
         let applied = self.node.raft().log.applied().max(self.state.snapshot_index);
@@ -157,7 +157,7 @@ impl Member {
             .and_then(|()| storage.create_snapshot(index, self.state.encode()))
             .and_then(|()| storage.snapshot(index, 0));
         let save = self.state.save(&made.map_err(raftcore::Error::from)?);
-        self.round.log.ops.extend([save, LogOp::Compact { region: LOG, index }]);
+        self.round.log.ops.extend([save, LogOp::Compact { region: LOG_REGION_ID, index }]);
         Ok(())
     }
 
@@ -181,10 +181,10 @@ impl Member {
         tracing::info!(term, cluster = cluster.id(), "this member leads the scheduler");
         self.leading = Some(Leading {
             term,
-            since: self.ticks,
+            since_tick: self.ticks,
             cluster,
-            promised: applied,
-            bound: 0,
+            awaited_index: applied,
+            tso_bound_index: 0,
             orders: Vec::new(),
             waiting: Vec::new(),
             answered: BTreeMap::new(),
@@ -192,7 +192,7 @@ impl Member {
             proposed: BTreeMap::new(),
             max_replicas,
         });
-        self.record_retention(self.state.id, self.retention);
+        self.record_retention(self.state.member_id, self.retention);
         // A new cluster has saved its id.
         self.call(|_| ());
         Ok(())
@@ -220,7 +220,7 @@ impl Member {
         let may_leave = !self.is_changing_members();
         let Some(leading) = self.leading.as_mut().filter(|_| may_leave) else { return };
         let applied = self.node.raft().log.applied();
-        self.is_current |= (1..=applied).contains(&leading.bound);
+        self.is_current |= (1..=applied).contains(&leading.tso_bound_index);
         let is_due = |next: &mut Waiting| next.index <= applied && next.ticket <= self.confirmed;
         for due in leading.waiting.extract_if(.., is_due) {
             self.round.released.push(due.ticket);

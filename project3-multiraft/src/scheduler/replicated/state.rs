@@ -22,10 +22,10 @@ use raftkv::{Error, Result};
 use crate::scheduler::saved;
 
 /// The region with Raft's log.
-pub(super) const LOG: u64 = 1;
+pub(super) const LOG_REGION_ID: u64 = 1;
 
 /// The region with a single entry. Its data is the snapshot, and its context is the member's id.
-const SNAPSHOT: u64 = 2;
+const SNAPSHOT_REGION_ID: u64 = 2;
 
 const MEMBER: &[u8] = b"member/";
 
@@ -39,7 +39,7 @@ pub(in crate::scheduler) type Pairs = Vec<(Vec<u8>, Bytes)>;
 #[derive(Debug, Default)]
 pub(super) struct State {
     /// This member's id.
-    pub(super) id: u64,
+    pub(super) member_id: u64,
     /// The index of the snapshot on disk, or 0 if this member belongs to no group yet.
     pub(super) snapshot_index: u64,
     is_id_saved: bool,
@@ -51,7 +51,7 @@ pub(super) struct State {
 /// # Errors
 /// The log cannot be read.
 pub(in crate::scheduler) fn has_member(log: &dyn LogStore) -> Result<bool> {
-    Ok(log.state(LOG)?.is_some())
+    Ok(log.state(LOG_REGION_ID)?.is_some())
 }
 
 /// Returns the data of an entry or a snapshot with these writes.
@@ -78,18 +78,19 @@ impl State {
     /// Reads the snapshot and the entries after it. An empty log gets the id `fresh_id`.
     pub(super) fn load(log: &dyn LogStore, fresh_id: u64) -> Result<(State, MemStorage)> {
         let mut storage = MemStorage::default();
-        let Some(RaftLocalState { hard_state, last_index }) = log.state(LOG)? else {
-            return Ok((State { id: fresh_id, ..State::default() }, storage));
+        let Some(RaftLocalState { hard_state, last_index }) = log.state(LOG_REGION_ID)? else {
+            return Ok((State { member_id: fresh_id, ..State::default() }, storage));
         };
-        let record = log.entries(SNAPSHOT, 1, 2, u64::MAX)?.remove(0);
+        let record = log.entries(SNAPSHOT_REGION_ID, 1, 2, u64::MAX)?.remove(0);
         let id = record.context[..].try_into().map(u64::from_be_bytes).map_err(damaged)?;
         let snapshot = Snapshot::decode(record.data).map_err(damaged)?;
         let snapshot_index = place_of(&snapshot).0;
-        let mut state = State { id, snapshot_index, is_id_saved: true, map: BTreeMap::new() };
+        let mut state =
+            State { member_id: id, snapshot_index, is_id_saved: true, map: BTreeMap::new() };
         state.restore(&snapshot)?;
         storage.set_hard_state(hard_state.unwrap_or_default());
         storage.apply_snapshot(snapshot);
-        let entries = log.entries(LOG, snapshot_index + 1, last_index + 1, u64::MAX)?;
+        let entries = log.entries(LOG_REGION_ID, snapshot_index + 1, last_index + 1, u64::MAX)?;
         storage.append(entries).map_err(damaged)?;
         Ok((state, storage))
     }
@@ -97,9 +98,10 @@ impl State {
     /// Returns the operation that replaces the snapshot on disk.
     pub(super) fn save(&mut self, snapshot: &Snapshot) -> LogOp {
         (self.snapshot_index, self.is_id_saved) = (place_of(snapshot).0, true);
-        let (data, context) = (snapshot.encode_to_vec().into(), saved::number(self.id).into());
+        let (data, context) =
+            (snapshot.encode_to_vec().into(), saved::number(self.member_id).into());
         let entries = vec![Entry { index: 1, data, context, ..Default::default() }];
-        LogOp::Append { region: SNAPSHOT, entries }
+        LogOp::Append { region: SNAPSHOT_REGION_ID, entries }
     }
 
     /// Returns the operation that saves the id, unless the disk has it.

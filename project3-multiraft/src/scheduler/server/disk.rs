@@ -18,7 +18,7 @@ const DATABASE: &str = "scheduler.redb";
 const LAYOUT: Layout = Layout { holds: "scheduler", format: 2, files: &[DATABASE] };
 
 /// The size of the cache, in bytes. It is small, because the data is a few thousand small pairs.
-const CACHE: usize = 16 << 20;
+const CACHE_BYTES: usize = 16 << 20;
 
 /// An upper bound of all saved keys: they begin with ASCII letters.
 const END: &[u8] = &[0xff];
@@ -35,7 +35,8 @@ impl Disk {
     /// # Errors
     /// As [`DataDir::open`] and [`Engine::open`].
     pub fn open(dir: &Path) -> Result<Self> {
-        let options = Options { cfs: vec![CF_DEFAULT], cache_bytes: CACHE, ..Options::default() };
+        let options =
+            Options { cfs: vec![CF_DEFAULT], cache_bytes: CACHE_BYTES, ..Options::default() };
         let mut data = DataDir::open(dir, &LAYOUT)?;
         let engine = Engine::open(dir, DATABASE, &options)?;
         data.complete_as(1)?;

@@ -17,15 +17,15 @@ use crate::scheduler::replicated::Needs;
 use crate::scheduler::{Cluster, Millis};
 
 /// The maximum time for which an incomplete answer is held. Clients wait for two seconds.
-pub const HOLD: Duration = Duration::from_secs(1);
+pub const INCOMPLETE_ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The maximum time for which a request for ids is held after a restart. It is a little longer than
 /// the cluster waits for a store that is down.
-const HOLD_IDS: Duration = Duration::from_secs(35);
+const ID_REQUEST_TIMEOUT: Duration = Duration::from_secs(35);
 
 /// The maximum number of orders that wait for one store's stream. If the queue is full, orders are
 /// dropped. They are sent again after the region's next report, or after a few seconds.
-pub const ORDERS: usize = 1024;
+pub const MAX_QUEUED_ORDERS: usize = 1024;
 
 /// The time on both clocks, in milliseconds.
 #[derive(Debug, Clone, Copy)]
@@ -74,7 +74,7 @@ pub struct Driver {
     pub(super) failure: OnceLock<String>,
     started: Instant,
     /// The number of timestamps that this process has handed out.
-    timestamps: AtomicU64,
+    issued_timestamps: AtomicU64,
 }
 
 impl Driver {
@@ -92,7 +92,7 @@ impl Driver {
             stop,
             // Only this outer layer reads the clock. The cluster gets the time since this moment.
             started: Instant::now(),
-            timestamps: AtomicU64::new(0),
+            issued_timestamps: AtomicU64::new(0),
         }
     }
 
@@ -193,8 +193,8 @@ impl Driver {
         answer
     }
 
-    /// Asks until the answer is `complete`, or until [`HOLD`] has passed. Then returns the last
-    /// answer.
+    /// Asks until the answer is `complete`, or until [`INCOMPLETE_ANSWER_TIMEOUT`] has passed. Then
+    /// returns the last answer.
     pub async fn hold<T>(
         &self,
         ask: impl Fn(&Cluster, Times) -> T,
@@ -203,7 +203,7 @@ impl Driver {
         self.wait_for_leadership().await?;
         let mut news = self.changed.subscribe();
         // Answers are held here, not in the cluster, which always answers at once.
-        let deadline = tokio::time::Instant::now() + HOLD;
+        let deadline = tokio::time::Instant::now() + INCOMPLETE_ANSWER_TIMEOUT;
         loop {
             let answer = self.call(|cluster, times| ask(cluster, times))?;
             if complete(&answer) {
@@ -217,14 +217,14 @@ impl Driver {
     }
 
     /// Waits until the cluster allocates ids. After a restart it first needs the stores' reports. A
-    /// late answer is better for clients than an error. After [`HOLD_IDS`] this returns `Ok` in any
-    /// case, and the cluster's own answer says which reports are missing.
+    /// late answer is better for clients than an error. After [`ID_REQUEST_TIMEOUT`] this returns
+    /// `Ok` in any case, and the cluster's own answer says which reports are missing.
     ///
     /// # Errors
     /// As [`Driver::call`], or the scheduler is shutting down.
     pub async fn wait_for_ids(&self) -> Result<(), Status> {
         let wait = self.wait_until(Cluster::gives_ids);
-        tokio::time::timeout(HOLD_IDS, wait).await.unwrap_or(Ok(()))
+        tokio::time::timeout(ID_REQUEST_TIMEOUT, wait).await.unwrap_or(Ok(()))
     }
 
     /// Waits until the cluster allocates timestamps. There is no time limit: after an error, an
@@ -249,7 +249,7 @@ impl Driver {
 
     /// Counts timestamps that are being sent.
     pub(super) fn count_timestamps(&self, count: u32) {
-        self.timestamps.fetch_add(count.into(), Ordering::Relaxed);
+        self.issued_timestamps.fetch_add(count.into(), Ordering::Relaxed);
     }
 
     /// Returns the signal that ends the process.
@@ -259,7 +259,7 @@ impl Driver {
 
     /// Returns the number of timestamps that this process has handed out.
     pub fn timestamps(&self) -> u64 {
-        self.timestamps.load(Ordering::Relaxed)
+        self.issued_timestamps.load(Ordering::Relaxed)
     }
 
     /// Sends the orders for this store to this stream from now on.

@@ -21,16 +21,16 @@ use tonic::{Code, Request, Response, Status};
 use super::{Driver, OTHER_MEMBER};
 
 /// The maximum number of envelopes that wait for one member. Further ones are dropped.
-const QUEUE: usize = 256;
+const MAX_QUEUED_ENVELOPES: usize = 256;
 
 /// The size in bytes at which a call takes no further envelope.
 const CALL_BYTES: usize = 1 << 20;
 
 /// The time limit for a call, and for each further [`CALL_BYTES`] in it.
-const TIMEOUT: Duration = Duration::from_secs(2);
+const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The maximum number of addresses with a connection. Beyond it, all connections are closed.
-const LINKS: usize = 32;
+const MAX_CONNECTIONS: usize = 32;
 
 /// The queues to the other members, by address. Each has a task that sends its envelopes.
 pub(super) struct Links {
@@ -45,11 +45,11 @@ impl Links {
 
     pub(super) fn send(&mut self, envelopes: Vec<(String, Envelope)>) {
         for (address, envelope) in envelopes {
-            if self.queues.len() > LINKS {
+            if self.queues.len() > MAX_CONNECTIONS {
                 self.queues.clear();
             }
             let queue = self.queues.entry(address).or_insert_with_key(|address| {
-                let (queue, waiting) = mpsc::channel(QUEUE);
+                let (queue, waiting) = mpsc::channel(MAX_QUEUED_ENVELOPES);
                 tokio::spawn(task(deliver(address.clone(), self.security.clone(), waiting)));
                 queue
             });
@@ -61,7 +61,7 @@ impl Links {
 /// Sends the envelopes for one address, until its queue is dropped.
 async fn deliver(address: String, security: Security, mut waiting: mpsc::Receiver<Envelope>) {
     let endpoint = match endpoint(&address, &security) {
-        Ok(endpoint) => endpoint.connect_timeout(TIMEOUT).tcp_nodelay(true),
+        Ok(endpoint) => endpoint.connect_timeout(CALL_TIMEOUT).tcp_nodelay(true),
         Err(error) => return tracing::warn!(address, %error, "a member's address is invalid"),
     };
     let mut client = MemberClient::new(endpoint.connect_lazy());
@@ -75,7 +75,7 @@ async fn deliver(address: String, security: Security, mut waiting: mpsc::Receive
             envelopes.push(next);
         }
         let names_receiver = envelopes.iter().any(|envelope| envelope.to != 0);
-        let patience = TIMEOUT * u32::try_from(1 + bytes / CALL_BYTES).unwrap_or(1);
+        let patience = CALL_TIMEOUT * u32::try_from(1 + bytes / CALL_BYTES).unwrap_or(1);
         let call = Envelopes { envelopes, ..Default::default() };
         let answer = timeout(patience, client.deliver(call)).await;
         let answer =

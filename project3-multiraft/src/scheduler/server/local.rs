@@ -25,7 +25,7 @@ use crate::process::AnyError;
 use crate::scheduler::Cluster;
 
 /// The time between two checks whether an open dashboard still shows the leader.
-const LEADER_CHECK: Duration = Duration::from_millis(500);
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 type PagesOf = Box<dyn FnMut(Arc<Driver>) -> Router + Send>;
 
@@ -231,7 +231,7 @@ fn to_leader(members: watch::Receiver<Vec<(Arc<Driver>, Router)>>) -> Router {
             let driver = Arc::downgrade(&driver);
             let replaced = async move {
                 while leader(&members).is_none_or(|(new, _)| Arc::downgrade(&new).ptr_eq(&driver)) {
-                    tokio::time::sleep(LEADER_CHECK).await;
+                    tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
                 }
             };
             Ok(response.map(|body| Body::from_stream(body.into_data_stream().take_until(replaced))))

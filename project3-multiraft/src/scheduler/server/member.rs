@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 use super::Disk;
-use super::driver::{Driver, HOLD, Persistence};
+use super::driver::{Driver, INCOMPLETE_ANSWER_TIMEOUT, Persistence};
 use super::links::Links;
 use super::start::{MIXED, advise};
 use crate::process::AnyError;
@@ -24,21 +24,21 @@ use crate::scheduler::replicated::{Member, Needs, Pairs, Round, Setup, Ticket};
 use crate::scheduler::{Cluster, Config, saved};
 
 /// The length of a tick. An election begins after 10 to 20 ticks without a leader.
-const TICK: Duration = Duration::from_millis(50);
+const TICK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The time before a follower refuses a call. The official Rust client repeats a call ten times
 /// without a pause, and looks for the leader only once per second.
 const REFUSAL_DELAY: Duration = Duration::from_millis(120);
 
 /// The longest wait for a majority. It covers two writes on a disk that is almost stuck.
-const CONFIRMATION: Duration = Duration::from_secs(10);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The last advice of an error, after the safe ones.
 const REBUILD: &str =
     "stop all members, move their directories aside, and run `tinykv recover-scheduler`";
 
 /// The number of entries between two snapshots.
-const SNAPSHOT_ENTRIES: u64 = 1024;
+const ENTRIES_PER_SNAPSHOT: u64 = 1024;
 
 /// The maximum bytes that a leader without a majority proposes.
 const UNCOMMITTED_BYTES: u64 = 16 << 20;
@@ -78,7 +78,7 @@ impl Replicated {
             raw_only: options.raw_only,
             raft,
             schedule,
-            snapshot_entries: SNAPSHOT_ENTRIES,
+            snapshot_entries: ENTRIES_PER_SNAPSHOT,
         };
         let member = Member::open(setup, &disk.log()).map_err(replace)?;
         if let Some(known) = member.known_address().filter(|known| *known != address) {
@@ -140,9 +140,11 @@ impl Confirmation {
     pub(super) async fn wait(self, stop: Stop) -> Result<(), Status> {
         let Some(released) = self.0 else { return Ok(()) };
         tokio::select! {
-            done = timeout(CONFIRMATION, released) => done.ok().and_then(Result::ok).ok_or_else(|| {
-                Status::unavailable("not leader: no majority of the members has answered")
-            }),
+            done = timeout(CONFIRMATION_TIMEOUT, released) => {
+                done.ok().and_then(Result::ok).ok_or_else(|| {
+                    Status::unavailable("not leader: no majority of the members has answered")
+                })
+            }
             () = stop.stopped() => Err(Status::unavailable("the scheduler is shutting down")),
         }
     }
@@ -177,21 +179,23 @@ impl Driver {
         members.iter().map(describe).collect()
     }
 
-    /// Returns when this process serves calls. During an election, it waits for up to [`HOLD`].
+    /// Returns when this process serves calls. During an election, it waits for up to
+    /// [`INCOMPLETE_ANSWER_TIMEOUT`].
     ///
     /// # Errors
     /// Unavailable: another member leads, or none does.
     pub(super) async fn wait_for_leadership(&self) -> Result<(), Status> {
         let began = Instant::now();
         let refusal = |member: &mut Member| {
-            let patience = if member.leader().is_some() { REFUSAL_DELAY } else { HOLD };
+            let patience =
+                if member.leader().is_some() { REFUSAL_DELAY } else { INCOMPLETE_ANSWER_TIMEOUT };
             (!member.serves()).then(|| (not_leader(member), patience))
         };
         while let Some((refusal, patience)) = self.member(refusal).flatten() {
             if began.elapsed() >= patience {
                 return Err(refusal);
             }
-            sleep(TICK / 4).await;
+            sleep(TICK_INTERVAL / 4).await;
         }
         Ok(())
     }
@@ -211,7 +215,9 @@ impl Driver {
                 Some(Some((answer, true))) => {
                     return self.answer_after(Needs::NoWrites, |_, _| Some(answer)).await;
                 }
-                Some(None) if began.elapsed() < HOLD => sleep(TICK / 4).await,
+                Some(None) if began.elapsed() < INCOMPLETE_ANSWER_TIMEOUT => {
+                    sleep(TICK_INTERVAL / 4).await
+                }
                 Some(None) => return self.member(|member| Err(not_leader(member))).transpose(),
             }
         }
@@ -243,8 +249,11 @@ impl Driver {
         disk: Disk,
         mut links: Links,
     ) -> Result<(), AnyError> {
-        let (mut beats, mut idle, mut saving) =
-            (self.stop().beats(TICK), Some(disk), JoinSet::<Result<Disk, AnyError>>::new());
+        let (mut beats, mut idle, mut saving) = (
+            self.stop().beats(TICK_INTERVAL),
+            Some(disk),
+            JoinSet::<Result<Disk, AnyError>>::new(),
+        );
         loop {
             let is_tick = tokio::select! {
                 goes_on = beats.wait() => if goes_on { true } else { break },

@@ -41,7 +41,7 @@ use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::DIALLED;
-use super::driver::{Driver, ORDERS, Order, Times};
+use super::driver::{Driver, MAX_QUEUED_ORDERS, Order, Times};
 use crate::raftstore::raw_splits::RAW_ONLY;
 use crate::raftstore::server::record::STAMP;
 use crate::scheduler::replicated::Needs;
@@ -49,7 +49,7 @@ use crate::scheduler::{Cluster, saved};
 
 /// The number of times that a client's splits are ordered, a second apart, unless the client asks
 /// for fewer.
-const SPLIT_ATTEMPTS: u64 = 10;
+const MAX_SPLIT_ATTEMPTS: u64 = 10;
 
 /// The gRPC service.
 pub struct Service {
@@ -157,7 +157,7 @@ impl Pd for Service {
         &self,
         request: Request<Streaming<RegionHeartbeatRequest>>,
     ) -> Answered<BoxStream<RegionHeartbeatResponse>> {
-        let (orders, mut due) = mpsc::channel::<Order>(ORDERS);
+        let (orders, mut due) = mpsc::channel::<Order>(MAX_QUEUED_ORDERS);
         let (mut reports, driver) = (request.into_inner(), self.driver.clone());
         let ours = driver.answer(|cluster, _| cluster.id()).await?;
         tokio::spawn(task(async move {
@@ -239,8 +239,8 @@ impl Pd for Service {
             failed || answer.finished_percentage == 100
         };
         let mut retries = match request.retry_limit {
-            0 => SPLIT_ATTEMPTS - 1,
-            wanted => wanted.min(SPLIT_ATTEMPTS - 1),
+            0 => MAX_SPLIT_ATTEMPTS - 1,
+            wanted => wanted.min(MAX_SPLIT_ATTEMPTS - 1),
         };
         loop {
             self.driver.answer(|c, _| c.order_splits(&request)).await?;

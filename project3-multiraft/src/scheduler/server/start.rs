@@ -21,7 +21,7 @@ use crate::scheduler::replicated::has_member;
 use crate::scheduler::{Cluster, Config, Write, saved};
 
 /// The time between two ticks of the cluster.
-const TICK: Duration = Duration::from_millis(500);
+const TICK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The refusal of `--raw-only` for an existing cluster.
 pub(super) const MIXED: &str = "--raw-only is chosen when a cluster is created, and this directory \
@@ -203,7 +203,7 @@ pub(super) fn advise(error: Error) -> AnyError {
 }
 
 async fn tick(driver: Arc<Driver>, stop: Stop) {
-    let mut beats = stop.beats(TICK);
+    let mut beats = stop.beats(TICK_INTERVAL);
     while beats.wait().await {
         // A follower has no cluster, and a failed disk ends the process.
         let _ = driver.tell(|cluster, times| {

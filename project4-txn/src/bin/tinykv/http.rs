@@ -11,10 +11,10 @@ use tokio::time::timeout;
 use crate::AnyError;
 
 /// The time limit for a response.
-const TIMEOUT: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The maximum length of a response, in bytes.
-const LONGEST: usize = 64 << 20;
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
 /// Sends a request and returns the body of the response. `header` is a whole line.
 ///
@@ -42,7 +42,8 @@ pub async fn ask(
         let response =
             response.map_err(|_| format!("{addr} does not serve status pages: {advice}"))?;
         let code = response.status().as_u16();
-        let body = Limited::new(response.into_body(), LONGEST).collect().await?.to_bytes();
+        let body =
+            Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await?.to_bytes();
         match String::from_utf8_lossy(&body).trim() {
             body if code == 200 => Ok(body.to_owned()),
             "" => {
@@ -51,6 +52,8 @@ pub async fn ask(
             body => Err(body.into()),
         }
     };
-    let late = || format!("the status pages at {addr} did not answer for {} s", TIMEOUT.as_secs());
-    timeout(TIMEOUT, exchange).await.map_err(|_| late())?
+    let late = || {
+        format!("the status pages at {addr} did not answer for {} s", RESPONSE_TIMEOUT.as_secs())
+    };
+    timeout(RESPONSE_TIMEOUT, exchange).await.map_err(|_| late())?
 }

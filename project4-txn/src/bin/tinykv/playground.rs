@@ -12,7 +12,7 @@ use standalone::server::{Security, exit_on_panic, interrupted};
 use tempfile::TempDir;
 use txn::server::{Config, Part, Playground, PlaygroundConfig, Solo};
 
-use crate::dashboard::control::{Control, Order};
+use crate::dashboard::control::{Control, PlaygroundCommand};
 use crate::gc::{Collector, GcFlags};
 use crate::{AnyError, dashboard};
 
@@ -110,7 +110,7 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
         cache_bytes: usize::from(args.cache_mib) << 20,
         links: links.clone(),
     };
-    let (control, mut orders) = Control::new(links)?;
+    let (control, mut commands) = Control::new(links)?;
     let (served, shown) = (control.clone(), collector.clone());
     let pages = move |driver| dashboard::of_playground(driver, served.clone(), shown.clone());
     // The members of an earlier run are needed for a majority.
@@ -141,8 +141,8 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
                 Ok(()) => control.told(&pd, playground.slots()),
                 failed => break failed,
             },
-            Some((order, answer)) = orders.recv() => {
-                let done = obey(&mut playground, order).await;
+            Some((command, answer)) = commands.recv() => {
+                let done = obey(&mut playground, command).await;
                 control.told(&pd, playground.slots());
                 // The client may have disconnected.
                 let _ = answer.send(done);
@@ -155,21 +155,25 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
 }
 
 /// Executes a command of the dashboard or of `tinykv ctl`.
-async fn obey(playground: &mut Playground, order: Order) -> Result<String, String> {
-    match order {
-        Order::Stop(id) => {
+async fn obey(playground: &mut Playground, command: PlaygroundCommand) -> Result<String, String> {
+    match command {
+        PlaygroundCommand::Stop(id) => {
             playground.stop_store(id).await.map(|()| format!("store {id} is stopped"))
         }
-        Order::Kill(id) => {
+        PlaygroundCommand::Kill(id) => {
             playground.kill_store(id).await.map(|()| format!("store {id} is killed"))
         }
-        Order::Start(id) => playground.start_store(id).await.map(|()| format!("store {id} runs")),
-        Order::Add => playground.add_store().await.map(|id| format!("store {id} is new")),
-        Order::KillScheduler(address) => {
+        PlaygroundCommand::Start(id) => {
+            playground.start_store(id).await.map(|()| format!("store {id} runs"))
+        }
+        PlaygroundCommand::Add => {
+            playground.add_store().await.map(|id| format!("store {id} is new"))
+        }
+        PlaygroundCommand::KillScheduler(address) => {
             playground.schedulers().kill(&address).await.map_err(|why| why.to_string())?;
             Ok(format!("scheduler {address} is killed"))
         }
-        Order::StartScheduler(address) => {
+        PlaygroundCommand::StartScheduler(address) => {
             playground.schedulers().revive(&address).await.map_err(|why| why.to_string())?;
             Ok(format!("scheduler {address} runs"))
         }

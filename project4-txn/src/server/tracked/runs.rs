@@ -19,7 +19,7 @@ use std::ops::Range;
 use super::{Leadership, split_version};
 
 /// The number of stripes.
-const STRIPES: usize = 4096;
+const STRIPE_COUNT: usize = 4096;
 
 /// The maximum number of runs. At this limit all are dropped, and readers add the hot ones again.
 const MAX_RUNS: usize = 4096;
@@ -59,7 +59,7 @@ pub(super) struct Runs {
 fn stripe_of(engine_key: &[u8]) -> usize {
     let shared = split_version(engine_key).map(|(shared, _)| shared);
     let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(shared);
-    usize::try_from(hash % STRIPES as u64).unwrap_or_default()
+    usize::try_from(hash % STRIPE_COUNT as u64).unwrap_or_default()
 }
 
 impl Runs {
@@ -97,10 +97,10 @@ impl Runs {
     /// Works like [`Runs::begin_change`], for a write that may change any record.
     pub(super) fn begin_change_of_all(&mut self) -> Range<usize> {
         self.by_last.clear();
-        for stripe in 0..STRIPES {
+        for stripe in 0..STRIPE_COUNT {
             self.stripes.entry(stripe).or_default().in_flight += 1;
         }
-        0..STRIPES
+        0..STRIPE_COUNT
     }
 
     /// Ends the changes of one write. `uncertain` is its term if it may still take effect there.

@@ -21,7 +21,7 @@ use super::{Leadership, Skipped, Tracker, region_of, split_version};
 use crate::server::shortage::Refusal;
 
 /// The number of records that a cursor steps over before it adds or extends a run.
-pub(super) const LONG_RUN: usize = 32;
+pub(super) const MIN_RECORDS_PER_RUN: usize = 32;
 
 /// The transaction of a call that writes.
 #[derive(Clone, Copy)]
@@ -171,7 +171,7 @@ impl SkipCursor {
             }
             steps += 1;
         }
-        if let Some(tracker) = self.tracker.as_ref().filter(|_| steps >= LONG_RUN) {
+        if let Some(tracker) = self.tracker.as_ref().filter(|_| steps >= MIN_RECORDS_PER_RUN) {
             tracker.state().runs(skipped).add(first, last, self.opened);
         }
         Ok(there)

@@ -62,11 +62,11 @@ pub use refusal::{final_refusal, unserved};
 pub(super) const PATH: &str = "/tikvpb.Tikv/BatchCommands";
 
 /// The maximum number of answers in one frame.
-const TOGETHER: usize = 64;
+const MAX_ANSWERS_PER_FRAME: usize = 64;
 
 /// The most bytes that an answer adds to its frame in addition to its content: two tags, two
 /// lengths, and its number.
-const FRAMING: usize = 32;
+const FRAMING_BYTES: usize = 32;
 
 /// The longest delay that an empty command can ask for.
 const MAX_DELAY: Duration = Duration::from_secs(10);
@@ -147,7 +147,7 @@ fn answer_frames<C: Commands>(
     stop: Stop,
 ) -> impl Stream<Item = Result<Vec<Bytes>, Status>> + Send + use<C> {
     // If this channel is full, an answer waits and keeps its share of the budget.
-    let (done, answers) = mpsc::channel(TOGETHER);
+    let (done, answers) = mpsc::channel(MAX_ANSWERS_PER_FRAME);
     let reader = tokio::spawn(async move {
         tokio::select! {
             () = stop.stopped() => Ok(()),
@@ -192,7 +192,7 @@ impl Answers {
         let (mut parts, mut numbers, mut shares, mut bytes) = (vec![], vec![], vec![], 0);
         while let Some(answer) = next {
             let len: usize = answer.content.iter().flat_map(|(_, all)| all).map(Bytes::len).sum();
-            bytes += len + FRAMING;
+            bytes += len + FRAMING_BYTES;
             if bytes > CLIENT_MESSAGE_LEN && !numbers.is_empty() {
                 self.held = Some(answer);
                 break;
@@ -201,7 +201,11 @@ impl Answers {
             parts.extend(answer.content.into_iter().flat_map(|(_, all)| all));
             numbers.push(answer.number);
             shares.push(answer.admitted);
-            next = if numbers.len() < TOGETHER { self.done.try_recv().ok() } else { None };
+            next = if numbers.len() < MAX_ANSWERS_PER_FRAME {
+                self.done.try_recv().ok()
+            } else {
+                None
+            };
         }
         let mut request_ids = Vec::new();
         encoding::uint64::encode_packed(2, &numbers, &mut request_ids);
@@ -212,7 +216,7 @@ impl Answers {
 
 /// Returns the bytes of a frame that precede an answer of this kind with `len` bytes.
 fn response_head(kind: Option<u32>, len: usize) -> Bytes {
-    let mut head = Vec::with_capacity(FRAMING);
+    let mut head = Vec::with_capacity(FRAMING_BYTES);
     let outer = kind.map_or(0, |kind| encoding::key_len(kind) + prost::length_delimiter_len(len));
     encode_key(1, WireType::LengthDelimited, &mut head);
     encode_varint((outer + len) as u64, &mut head);

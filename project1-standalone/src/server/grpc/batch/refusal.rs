@@ -23,7 +23,7 @@ use proto::tikvpb::batch_commands_request::request::Cmd;
 use tonic::{Code, Status};
 
 /// The kind of the command whose answer has its `region_error` in field 2. All others use field 1.
-const COPROCESSOR: u32 = 22;
+const COPROCESSOR_COMMAND_KIND: u32 = 22;
 
 /// Returns the one region error that official clients do not retry. They give `reason` to their
 /// users. It carries the refusals that have no other place which all clients read.
@@ -55,7 +55,7 @@ pub fn unserved(command: &Cmd) -> Status {
 pub(super) fn unknown(kind: u32) -> Status {
     match kind {
         5 => not_served("Import"),
-        COPROCESSOR => not_served("Coprocessor"),
+        COPROCESSOR_COMMAND_KIND => not_served("Coprocessor"),
         35 => not_served("FlashbackToVersion"),
         36 => not_served("PrepareFlashbackToVersion"),
         39 => not_served("GetHealthFeedback"),
@@ -103,7 +103,7 @@ impl Refusals {
             tracing::warn!("{}", status.message());
         }
         let mut encoded = Vec::new();
-        message::encode(if kind == COPROCESSOR { 2 } else { 1 }, &error, &mut encoded);
+        message::encode(if kind == COPROCESSOR_COMMAND_KIND { 2 } else { 1 }, &error, &mut encoded);
         Some(encoded.into())
     }
 }

@@ -14,7 +14,7 @@ const MIB: u64 = 1 << 20;
 
 /// Writes wait above 2 MiB here, and one [`large`] write may take 4 MiB.
 const SHORT: Room =
-    Room { level: Some(Shortage::Floor), is_tight: true, bytes: 8 * MIB, reusable: 0 };
+    Room { level: Some(Shortage::Floor), is_tight: true, bytes: 8 * MIB, reusable_bytes: 0 };
 const FULL: Room = Room { level: Some(Shortage::Full), bytes: 0, ..SHORT };
 
 const WRITING: Progress = Progress { is_busy: true, is_synced: false, ..Progress::DONE };
@@ -55,18 +55,18 @@ fn three_stores_do_not_wait_for_each_other() {
     for store in &mut stores {
         store.propose(&large());
         store.tick(SHORT, AWAITING);
-        assert!(store.holds_writes(), "a second write must wait for the first");
+        assert!(store.delays_writes(), "a second write must wait for the first");
     }
     for leader in 0..3 {
         let follower = &mut stores[(leader + 1) % 3];
-        assert!(!follower.holds_entries(), "the write of store {leader} finds no follower");
+        assert!(!follower.delays_entries(), "the write of store {leader} finds no follower");
         assert!(follower.admits(&from_leader(leader as u64, &[large()])));
     }
     for store in &mut stores {
         store.tick(SHORT, WRITING);
-        assert!(store.holds_entries());
+        assert!(store.delays_entries());
         store.tick(SHORT, Progress::DONE);
-        assert!(!store.holds_writes());
+        assert!(!store.delays_writes());
     }
 }
 
@@ -76,10 +76,10 @@ fn a_proposal_holds_entries_from_its_commit_until_its_sync() {
     intake.propose(&large());
     for _ in 0..3 * SYNC_TICKS {
         intake.tick(SHORT, WRITING);
-        assert!(intake.holds_entries(), "a slow disk is no reason to give up");
+        assert!(intake.delays_entries(), "a slow disk is no reason to give up");
     }
     intake.tick(SHORT, Progress::DONE);
-    assert!(!intake.holds_writes());
+    assert!(!intake.delays_writes());
 }
 
 #[test]
@@ -89,8 +89,8 @@ fn a_proposal_holds_writes_however_long_its_own_log_takes() {
     intake.propose(&large());
     for _ in 0..3 * SYNC_TICKS {
         intake.tick(SHORT, logging);
-        assert!(intake.holds_writes(), "a slow log is not a missing majority");
-        assert!(!intake.holds_entries(), "the other leaders need this follower");
+        assert!(intake.delays_writes(), "a slow log is not a missing majority");
+        assert!(!intake.delays_entries(), "the other leaders need this follower");
     }
 }
 
@@ -100,10 +100,10 @@ fn a_region_without_a_majority_does_not_hold_writes_forever() {
         let mut intake = Intake::new(SHORT);
         intake.propose(&large());
         for _ in 0..SYNC_TICKS {
-            assert!(intake.holds_writes());
+            assert!(intake.delays_writes());
             intake.tick(SHORT, progress);
         }
-        assert!(!intake.holds_writes(), "with {progress:?}");
+        assert!(!intake.delays_writes(), "with {progress:?}");
     }
 }
 
@@ -113,10 +113,10 @@ fn a_tight_disk_paces_writes_even_without_a_level() {
         let room = Room { level: None, is_tight, ..SHORT };
         let mut leader = Intake::new(room);
         leader.propose(&large());
-        assert_eq!(leader.holds_writes(), is_tight);
+        assert_eq!(leader.delays_writes(), is_tight);
         let mut follower = Intake::new(room);
         assert!(follower.admits(&from_leader(1, &[large()])));
-        assert_eq!(follower.holds_entries(), is_tight);
+        assert_eq!(follower.delays_entries(), is_tight);
     }
 }
 
@@ -139,7 +139,7 @@ fn snapshots_share_the_room_until_their_claims_end() {
     assert!(!intake.admits_part(&snapshot(1, 2 * MIB + 1)));
     assert!(intake.admits_part(&snapshot(1, 2 * MIB)));
     assert!(intake.admits_part(&snapshot(1, 2 * MIB)), "a second part needs no more room");
-    for _ in 0..CLAIM_TICKS {
+    for _ in 0..SPACE_RESERVATION_TICKS {
         assert!(!intake.admits_part(&snapshot(2, 1)));
         intake.tick(SHORT, Progress::DONE);
     }

@@ -153,7 +153,7 @@ impl World {
     /// Returns true if all members run, know each other, and have a vote.
     pub(super) fn is_whole(&self) -> bool {
         let members = || self.machines.iter().filter_map(|m| Some(&m.process.as_ref()?.member));
-        let ids: BTreeSet<u64> = members().map(|member| member.state.id).collect();
+        let ids: BTreeSet<u64> = members().map(|member| member.state.member_id).collect();
         let knows_all = |member: &Member| member.voters().map(|(id, _)| id).eq(ids.iter().copied());
         ids.len() == self.machines.len() && members().all(knows_all)
     }

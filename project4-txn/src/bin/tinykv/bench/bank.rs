@@ -15,13 +15,13 @@ use super::run::{Kind, Load, OperationError};
 use crate::client::transaction::Failed;
 
 /// The initial balance of an account.
-const BALANCE: i64 = 100;
+const INITIAL_BALANCE: i64 = 100;
 
 /// The maximum amount of a transfer.
-const MOST: i64 = 10;
+const MAX_AMOUNT: i64 = 10;
 
 /// The percentage of sums among the operations.
-const SUMS: u32 = 10;
+const SUM_PERCENT: u32 = 10;
 
 /// The range of keys that contains all accounts.
 const ACCOUNTS: (&[u8], &[u8]) = (b"bank/", b"bank0");
@@ -41,7 +41,7 @@ impl Load {
         }
         let mut txn = self.begin().await?;
         for n in first..end {
-            txn.put(account(n), BALANCE.to_string());
+            txn.put(account(n), INITIAL_BALANCE.to_string());
         }
         txn.commit().await.map(drop)
     }
@@ -65,12 +65,12 @@ impl Load {
         &self,
         rng: &mut ChaCha8Rng,
     ) -> Result<Kind, OperationError> {
-        if rng.random_range(0..100) < SUMS {
+        if rng.random_range(0..100) < SUM_PERCENT {
             return self.sum().await.map(|()| Kind::Sum);
         }
         let from = uniform(rng, self.records);
         let to = (from + 1 + uniform(rng, self.records - 1)) % self.records;
-        let amount = rng.random_range(1..=MOST);
+        let amount = rng.random_range(1..=MAX_AMOUNT);
         loop {
             match self.transfer(from, to, amount).await {
                 Ok(()) => return Ok(Kind::Transfer),
@@ -101,7 +101,7 @@ impl Load {
         let accounts = txn.scan(ACCOUNTS.0, ACCOUNTS.1, u32::MAX).await.map_err(failed)?;
         let sum: i64 = accounts.iter().filter_map(|(_, value)| number(value)).sum();
         let (count, expected) =
-            (accounts.len() as u64, i64::try_from(self.records).unwrap_or(0) * BALANCE);
+            (accounts.len() as u64, i64::try_from(self.records).unwrap_or(0) * INITIAL_BALANCE);
         if count == self.records && sum == expected {
             return Ok(());
         }

@@ -24,7 +24,7 @@ use crate::client::Backoff;
 const BATCH: (usize, usize) = (64, 64 << 10);
 
 /// The number of concurrent loaders.
-const LOADERS: u32 = 16;
+const CONCURRENT_LOADERS: u32 = 16;
 
 /// A position in a region, and keys of that region.
 type Part = (Vec<u8>, Vec<Vec<u8>>);
@@ -44,7 +44,7 @@ impl Load {
     pub async fn fill(self: &Arc<Self>, tell: impl Fn(Progress)) -> Result<(), AnyError> {
         let counts = Arc::new(Counts::default());
         let mut loaders = JoinSet::new();
-        for loader in 0..LOADERS {
+        for loader in 0..CONCURRENT_LOADERS {
             // Random streams that no client uses.
             let (load, counts, rng) = (self.clone(), counts.clone(), self.rng(u32::MAX - loader));
             loaders.spawn(async move { load.run_loader(&counts, rng).await });

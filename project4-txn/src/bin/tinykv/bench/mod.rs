@@ -50,10 +50,10 @@ use crate::show::say;
 pub use run::{Load, Outcome, Progress, run};
 
 /// The default number of accounts.
-const ACCOUNTS: u64 = 1_000;
+const DEFAULT_ACCOUNTS: u64 = 1_000;
 
 /// The default size of a value, in bytes.
-const VALUE_SIZE: u32 = 100;
+const DEFAULT_VALUE_BYTES: u32 = 100;
 
 /// The options of `tinykv bench`.
 #[derive(Debug, Clone, clap::Args)]
@@ -87,7 +87,7 @@ pub struct Args {
     keys: Option<u64>,
 
     /// The size of a value, in bytes
-    #[arg(long, value_name = "BYTES", default_value_t = VALUE_SIZE, value_parser = clap::value_parser!(u32).range(0..=1_048_576))]
+    #[arg(long, value_name = "BYTES", default_value_t = DEFAULT_VALUE_BYTES, value_parser = clap::value_parser!(u32).range(0..=1_048_576))]
     value_size: u32,
 
     /// Use the records of an earlier run with the same number of records
@@ -141,7 +141,7 @@ impl Workload {
     fn records(self, wanted: Option<u64>) -> u64 {
         match self {
             Workload::Raw(_) | Workload::Txn(_) => wanted.unwrap_or(10_000),
-            Workload::Bank => wanted.unwrap_or(ACCOUNTS),
+            Workload::Bank => wanted.unwrap_or(DEFAULT_ACCOUNTS),
             Workload::ReadBack => 0,
         }
     }

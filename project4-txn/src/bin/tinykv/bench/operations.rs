@@ -13,7 +13,7 @@ use crate::client::Client;
 use crate::client::transaction::{Failed, Txn};
 
 /// The maximum number of records in a scan.
-const SCAN: u32 = 100;
+const MAX_SCAN_RECORDS: u32 = 100;
 
 impl Load {
     pub(super) async fn begin(&self) -> Result<Txn, Failed> {
@@ -54,7 +54,9 @@ impl Load {
 
     async fn raw(&self, kind: Kind, key: Vec<u8>, rng: &mut ChaCha8Rng) -> Result<(), String> {
         match kind {
-            Kind::Scan => self.raw_scan(key, b"", rng.random_range(1..=SCAN)).await.map(drop),
+            Kind::Scan => {
+                self.raw_scan(key, b"", rng.random_range(1..=MAX_SCAN_RECORDS)).await.map(drop)
+            }
             Kind::Update | Kind::Insert => {
                 raw_put(&self.client, key, value(rng, self.value_size)).await
             }
@@ -101,7 +103,7 @@ impl Load {
         key: Vec<u8>,
         rng: &mut ChaCha8Rng,
     ) -> Result<(), Failed> {
-        let limit = rng.random_range(1..=SCAN);
+        let limit = rng.random_range(1..=MAX_SCAN_RECORDS);
         let value = value(rng, self.value_size);
         loop {
             let mut txn = self.begin().await?;

@@ -27,7 +27,7 @@ use super::records::value;
 use super::run::{Kind, Load, OperationError};
 
 /// The percentage of checks among the operations.
-const CHECKS: u32 = 10;
+const CHECK_PERCENT: u32 = 10;
 
 /// The state of a run, for its report and for the dashboard.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -135,7 +135,7 @@ impl Load {
         // After a failure the wait goes on, because the cluster has not recovered.
         let began = *self.writes().waiting_since.entry(client).or_insert_with(Instant::now);
         // A check of nothing would count as a success, even if the cluster refuses all writes.
-        let is_check = rng.random_range(0..100) < CHECKS && self.summary().acknowledged > 0;
+        let is_check = rng.random_range(0..100) < CHECK_PERCENT && self.summary().acknowledged > 0;
         let kind = if is_check {
             let portion = self.writes().next_portion(self.batch() as u64);
             self.check(portion).await?;

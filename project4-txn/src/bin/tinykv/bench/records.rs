@@ -8,7 +8,7 @@ use rand_distr::{Distribution as _, Zipf};
 
 /// YCSB's constant for the zipfian distribution. A larger value concentrates the requests on fewer
 /// records.
-const SKEW: f64 = 0.99;
+const ZIPFIAN_SKEW: f64 = 0.99;
 
 /// Returns the key of the `n`th record. Popular records have adjacent numbers, but their keys are
 /// far apart, so they do not all belong to one region.
@@ -34,7 +34,7 @@ pub(super) fn value(rng: &mut ChaCha8Rng, bytes: u32) -> Vec<u8> {
 pub(super) fn zipfian(rng: &mut ChaCha8Rng, n: u64) -> u64 {
     #[expect(clippy::cast_precision_loss, clippy::cast_possible_truncation, clippy::cast_sign_loss)]
     // A rank is between 1 and n, and n is far below 2^52.
-    match Zipf::new(n as f64, SKEW) {
+    match Zipf::new(n as f64, ZIPFIAN_SKEW) {
         Ok(zipf) => (zipf.sample(rng) as u64).clamp(1, n) - 1,
         Err(_) => 0,
     }

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
 
 use super::read_back::{Summary, Writes};
-use super::{Args, VALUE_SIZE, Workload};
+use super::{Args, DEFAULT_VALUE_BYTES, Workload};
 use crate::AnyError;
 use crate::client::Client;
 use crate::client::transaction::Protocol;
@@ -140,7 +140,7 @@ impl Load {
             clients,
             seconds: None,
             count: None,
-            value_size: VALUE_SIZE,
+            value_size: DEFAULT_VALUE_BYTES,
             protocol: Protocol::TwoPhases,
             seed: 1,
             records,

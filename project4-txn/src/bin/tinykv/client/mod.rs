@@ -44,7 +44,7 @@ const PAUSE: (Duration, Duration) = (Duration::from_millis(2), Duration::from_mi
 
 /// The number of connections to each store. One would be enough for HTTP/2, but a single task would
 /// then handle it on each side.
-const CONNECTIONS: usize = 4;
+const CONNECTIONS_PER_STORE: usize = 4;
 
 /// A client for raw and transactional calls.
 pub struct Client {
@@ -455,11 +455,11 @@ impl Map {
             let connect = || {
                 TikvClient::new(endpoint.connect_lazy()).max_decoding_message_size(MAX_ANSWER_LEN)
             };
-            let all = (0..CONNECTIONS).map(|_| connect()).collect();
+            let all = (0..CONNECTIONS_PER_STORE).map(|_| connect()).collect();
             self.connections.insert(address.to_owned(), Connections { all, next: 0 });
         }
         let store = self.connections.get_mut(address).ok_or("it was just put there")?;
-        store.next = (store.next + 1) % CONNECTIONS;
+        store.next = (store.next + 1) % CONNECTIONS_PER_STORE;
         Ok(store.all[store.next].clone())
     }
 }

@@ -21,7 +21,7 @@ use crate::show::show;
 const LOCK_TTL_MS: u64 = 3_000;
 
 /// The pause between two looks at the lock of a live transaction.
-const PAUSE: Duration = Duration::from_millis(50);
+const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Returns the current value of a key.
 ///
@@ -99,7 +99,7 @@ async fn pass_lock(
         return Err(still_locked(lock).into());
     }
     if !resolve(client, std::slice::from_ref(lock), client.timestamp().await?).await? {
-        sleep(PAUSE).await;
+        sleep(LOCK_POLL_INTERVAL).await;
     }
     Ok(())
 }

@@ -20,10 +20,10 @@ use tonic::transport::Channel;
 use txn::client::{Request, Response};
 
 /// The maximum number of unanswered requests, and of queued ones. Further callers wait.
-const WAITING: usize = 1024;
+const MAX_PENDING_REQUESTS: usize = 1024;
 
 /// The time limit for an answer.
-const TIMEOUT: Duration = Duration::from_secs(5);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 type Call = (Box<Request>, oneshot::Sender<Box<Answered>>);
 
@@ -34,7 +34,7 @@ pub struct CommandStream(mpsc::Sender<Call>);
 impl CommandStream {
     /// Starts the stream's task on the current runtime. It ends when all clones are dropped.
     pub fn new(mut store: TikvClient<Channel>) -> Self {
-        let (queue, mut calls) = mpsc::channel(WAITING);
+        let (queue, mut calls) = mpsc::channel(MAX_PENDING_REQUESTS);
         tokio::spawn(task(async move {
             while let Some(first) = calls.recv().await {
                 // After a failure, the callers see their channel closed.
@@ -58,7 +58,7 @@ impl CommandStream {
             self.0.send(call).await.ok()?;
             response(*answered.await.ok()?)
         };
-        let response = timeout(TIMEOUT, exchange).await.ok().flatten();
+        let response = timeout(ANSWER_TIMEOUT, exchange).await.ok().flatten();
         response.ok_or_else(|| Status::unavailable("no answer: check the store and its log"))
     }
 }
@@ -90,15 +90,15 @@ async fn converse(
     send(first, &mut open);
     let answers = store.batch_commands(UnboundedReceiverStream::new(outgoing)).await?;
     let mut answers = answers.into_inner();
-    let mut checks = tokio::time::interval(TIMEOUT / 5);
+    let mut checks = tokio::time::interval(ANSWER_TIMEOUT / 5);
     loop {
         tokio::select! {
-            call = calls.recv(), if open.len() < WAITING => match call {
+            call = calls.recv(), if open.len() < MAX_PENDING_REQUESTS => match call {
                 Some(call) => send(call, &mut open),
                 None => return Ok(()),
             },
             _ = checks.tick() => {
-                if open.values().next().is_some_and(|(_, sent)| sent.elapsed() > TIMEOUT) {
+                if open.values().next().is_some_and(|(_, sent)| sent.elapsed() > ANSWER_TIMEOUT) {
                     return Err(Status::deadline_exceeded("an answer is overdue"));
                 }
             }

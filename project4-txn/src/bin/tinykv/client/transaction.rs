@@ -31,7 +31,7 @@ use crate::show::show;
 
 /// The maximum number of attempts for a piece of work. The pauses between them add up to eight
 /// seconds, which is longer than a lock lives.
-const TRIES: u32 = 24;
+const MAX_ATTEMPTS: u32 = 24;
 
 /// The time limit for one call. After that, nothing new is sent, and requests on their way complete
 /// or fail.
@@ -104,7 +104,7 @@ impl Txn {
     pub async fn begin(shared: Arc<Client>, protocol: Protocol) -> Result<Txn, Failed> {
         Part::Client.require().map_err(Failed::Stuck)?;
         let one_pc = protocol == Protocol::OnePhase;
-        let config = Config { one_pc, tries: TRIES, ..Config::default() };
+        let config = Config { one_pc, tries: MAX_ATTEMPTS, ..Config::default() };
         let mut decider = decider::Client::new(config);
         if protocol == Protocol::Async {
             decider = decider.with_async_commit();

@@ -16,13 +16,13 @@ use tonic::Status;
 use txn::TimeStamp;
 
 /// The maximum number of queued callers. When the queue is full, further callers wait for a place.
-const WAITING: usize = 1024;
+const MAX_QUEUED_CALLERS: usize = 1024;
 
 /// The maximum number of timestamps in one request, as in official clients.
-const BATCH: usize = 64;
+const MAX_TIMESTAMPS_PER_REQUEST: usize = 64;
 
 /// The time limit for an answer.
-const TIMEOUT: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 type Place = oneshot::Sender<TimeStamp>;
 
@@ -33,7 +33,7 @@ impl Tso {
     /// Starts the task that requests the timestamps. Call this on a tokio runtime. The task ends
     /// when the result is dropped.
     pub fn new(pd: Pd) -> Tso {
-        let (queue, places) = mpsc::channel(WAITING);
+        let (queue, places) = mpsc::channel(MAX_QUEUED_CALLERS);
         tokio::spawn(task(serve(pd, places)));
         Tso(queue)
     }
@@ -64,7 +64,7 @@ async fn converse(pd: &Pd, queue: &mut mpsc::Receiver<Place>, first: Place) -> R
     let ended = || Status::unavailable("the stream has ended");
     let mut places = vec![first];
     loop {
-        while places.len() < BATCH
+        while places.len() < MAX_TIMESTAMPS_PER_REQUEST
             && let Ok(place) = queue.try_recv()
         {
             places.push(place);
@@ -72,7 +72,7 @@ async fn converse(pd: &Pd, queue: &mut mpsc::Receiver<Place>, first: Place) -> R
         let count = u32::try_from(places.len()).unwrap_or(u32::MAX);
         let ask = TsoRequest { header: Some(pd.header()), count, ..Default::default() };
         asks.send(ask).await.map_err(|_| ended())?;
-        let answer = timeout(TIMEOUT, answers.message()).await;
+        let answer = timeout(ANSWER_TIMEOUT, answers.message()).await;
         let answer = answer.map_err(|_| Status::deadline_exceeded("no answer"))??;
         let largest = pd.check(answer.ok_or_else(ended)?)?.timestamp.ok_or_else(ended)?;
         let largest = (largest.physical.cast_unsigned() << 18) + largest.logical.cast_unsigned();

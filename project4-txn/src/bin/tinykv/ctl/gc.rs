@@ -15,8 +15,8 @@ use crate::http;
 use crate::show::say;
 
 /// The longest wait for a store to learn the safe point, and the pause between two attempts.
-const LEARN: Duration = Duration::from_secs(15);
-const PAUSE: Duration = Duration::from_millis(200);
+const SAFE_POINT_WAIT_TIMEOUT: Duration = Duration::from_secs(15);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Session {
     pub(super) async fn gc(&self, life_time: Option<Duration>) -> Result<(), AnyError> {
@@ -65,13 +65,14 @@ impl Session {
 
     /// Collects each region now, and returns their number.
     async fn collect_regions(&self, safe_point: TimeStamp) -> Result<usize, AnyError> {
-        let (mut position, mut regions, deadline) = (Vec::new(), 0, Instant::now() + LEARN);
+        let (mut position, mut regions, deadline) =
+            (Vec::new(), 0, Instant::now() + SAFE_POINT_WAIT_TIMEOUT);
         loop {
             let ask = GcRequest { context: None, safe_point: safe_point.get() };
             let (answer, region) = self.client.ask_region(&position, ask).await?;
             match answer.error {
                 Some(error) if Instant::now() >= deadline => return Err(error.abort.into()),
-                Some(_) => sleep(PAUSE).await,
+                Some(_) => sleep(RETRY_INTERVAL).await,
                 None if region.end_key.is_empty() => return Ok(regions + 1),
                 None => (position, regions) = (region.end_key.to_vec(), regions + 1),
             }

@@ -116,7 +116,7 @@ enum Command {
         life_time: Option<Duration>,
     },
     #[command(flatten)]
-    Play(play::Order),
+    Play(play::PlaygroundCommand),
 }
 
 /// A range of keys, and the maximum number of pairs.

@@ -7,7 +7,7 @@ use crate::show::say;
 use crate::{AnyError, http};
 
 #[derive(Debug, clap::Subcommand)]
-pub(super) enum Order {
+pub(super) enum PlaygroundCommand {
     /// In a playground: shut down a store
     StopStore { store: u64 },
     /// In a playground: kill a store
@@ -26,18 +26,22 @@ pub(super) enum Order {
     MendLink { store: u64, other: u64 },
 }
 
-impl Order {
-    /// Sends the order to a status address, with the token from the playground's page.
+impl PlaygroundCommand {
+    /// Sends the command to a status address, with the token from the playground's page.
     pub(super) async fn send(&self, status: &str) -> Result<(), AnyError> {
         let path = match self {
-            Order::StopStore { store } => format!("stores/{store}/stop"),
-            Order::KillStore { store } => format!("stores/{store}/kill"),
-            Order::StartStore { store } => format!("stores/{store}/start"),
-            Order::AddStore => "stores/add".into(),
-            Order::KillScheduler { address } => format!("schedulers/{}/kill", address.0),
-            Order::StartScheduler { address } => format!("schedulers/{}/start", address.0),
-            Order::CutLink { store, other } => format!("links/{store}/{other}/cut"),
-            Order::MendLink { store, other } => format!("links/{store}/{other}/mend"),
+            PlaygroundCommand::StopStore { store } => format!("stores/{store}/stop"),
+            PlaygroundCommand::KillStore { store } => format!("stores/{store}/kill"),
+            PlaygroundCommand::StartStore { store } => format!("stores/{store}/start"),
+            PlaygroundCommand::AddStore => "stores/add".into(),
+            PlaygroundCommand::KillScheduler { address } => {
+                format!("schedulers/{}/kill", address.0)
+            }
+            PlaygroundCommand::StartScheduler { address } => {
+                format!("schedulers/{}/start", address.0)
+            }
+            PlaygroundCommand::CutLink { store, other } => format!("links/{store}/{other}/cut"),
+            PlaygroundCommand::MendLink { store, other } => format!("links/{store}/{other}/mend"),
         };
         let asked = status.split(',').map(|at| {
             Box::pin(async move { http::ask("GET", at, "/", None).await.map(|page| (at, page)) })

@@ -20,7 +20,7 @@ use crate::show::say;
 
 /// The maximum length of a line in a script, in bytes. It is enough for every value, even if each
 /// byte is written as `\xff`.
-const LONGEST: u64 = 32 << 20;
+const MAX_LINE_BYTES: u64 = 32 << 20;
 
 /// One line of input.
 #[derive(Parser)]
@@ -44,12 +44,12 @@ async fn script(session: &mut Session) -> Result<(), AnyError> {
     loop {
         number += 1;
         let mut line = Vec::new();
-        let read = || io::stdin().lock().take(LONGEST).read_until(b'\n', &mut line);
+        let read = || io::stdin().lock().take(MAX_LINE_BYTES).read_until(b'\n', &mut line);
         if block_in_place(read)? == 0 {
             break;
         }
-        if line.len() as u64 == LONGEST {
-            return Err(format!("line {number} is longer than {LONGEST} bytes").into());
+        if line.len() as u64 == MAX_LINE_BYTES {
+            return Err(format!("line {number} is longer than {MAX_LINE_BYTES} bytes").into());
         }
         let line = String::from_utf8(line)
             .map_err(|_| format!("line {number} is not valid UTF-8: write \\xff for a raw byte"))?;

@@ -25,17 +25,17 @@ use crate::http;
 use crate::show::say;
 
 /// The time limit for the answer of a store or a region.
-const TIMEOUT: Duration = Duration::from_secs(3);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The time in which a leader reports its region twice, and the pause between two looks at that.
-const TWO_REPORTS: Duration = Duration::from_secs(5);
-const PAUSE: Duration = Duration::from_millis(250);
+const TWO_REPORTS_DELAY: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The maximum number of regions that are read at a time.
-const READS: usize = 256;
+const MAX_CONCURRENT_READS: usize = 256;
 
 /// The maximum number of region ids in one line.
-const LISTED: usize = 10;
+const MAX_LISTED_REGIONS: usize = 10;
 
 /// The result of `health` for a cluster that answers all reads but needs attention.
 #[derive(Debug, thiserror::Error)]
@@ -176,9 +176,9 @@ impl Session {
             !lacks(&pdpb::Region { pending_peers: Vec::new(), ..found.clone() })
         };
         let mut lacking: Vec<_> = regions.iter().filter(|found| lacks(found)).cloned().collect();
-        let deadline = Instant::now() + TWO_REPORTS;
+        let deadline = Instant::now() + TWO_REPORTS_DELAY;
         while lacking.iter().any(may_recover) && Instant::now() < deadline {
-            sleep(PAUSE).await;
+            sleep(POLL_INTERVAL).await;
             let ids: BTreeSet<u64> = lacking.iter().map(id).collect();
             lacking = self.client.pd().known_regions().await?;
             lacking.retain(|found| ids.contains(&id(found)) && lacks(found));
@@ -226,7 +226,7 @@ impl Session {
             self.client.pd().region_by_id(region).await?.region.unwrap_or_default();
         let at = start_key.clone();
         let scan = RawScanRequest { start_key, end_key, limit: 1, ..Default::default() };
-        Ok(match timeout(TIMEOUT, self.client.ask(&at, scan)).await {
+        Ok(match timeout(ANSWER_TIMEOUT, self.client.ask(&at, scan)).await {
             Ok(Ok(raw)) if raw.kvs.is_empty() => GC.into(),
             _ => format!("{RAW_LIMIT}. {GC}"),
         })
@@ -308,8 +308,8 @@ impl Session {
     async fn check(&self, address: &str) -> Result<Option<String>, String> {
         let endpoint = self.client.pd().line().endpoint(address);
         let mut client = HealthClient::new(endpoint.map_err(|e| with_causes(&e))?.connect_lazy());
-        let answer = timeout(TIMEOUT, client.check(HealthCheckRequest::default())).await;
-        let answer = answer.map_err(|_| format!("waited for {} s", TIMEOUT.as_secs()))?;
+        let answer = timeout(ANSWER_TIMEOUT, client.check(HealthCheckRequest::default())).await;
+        let answer = answer.map_err(|_| format!("waited for {} s", ANSWER_TIMEOUT.as_secs()))?;
         let answer = answer.map_err(|status| with_causes(&status))?;
         Ok(answer
             .metadata()
@@ -328,13 +328,13 @@ impl Session {
             lines.push("some regions have not reported to the scheduler".to_owned());
         }
         let mut silent = Vec::new();
-        for batch in regions.chunks(READS) {
+        for batch in regions.chunks(MAX_CONCURRENT_READS) {
             let served = join_all(batch.iter().map(|region| self.serves(region))).await;
             silent.extend(batch.iter().zip(served).filter(|(_, ok)| !ok).map(|(r, _)| r.id));
         }
         lines.extend(list("regions that do not answer a read", &silent));
         if !self.client.is_raw_only()
-            && !matches!(timeout(TIMEOUT, self.client.timestamp()).await, Ok(Ok(_)))
+            && !matches!(timeout(ANSWER_TIMEOUT, self.client.timestamp()).await, Ok(Ok(_)))
         {
             lines.push("the scheduler hands out no timestamps: see its log".to_owned());
         }
@@ -346,7 +346,7 @@ impl Session {
         let key = [&region.start_key[..], &[0]].concat();
         let read = RawGetRequest { key: key.clone().into(), ..Default::default() };
         region.start_key[..] == TAIL_START[..]
-            || matches!(timeout(TIMEOUT, self.client.ask(&key, read)).await, Ok(Ok(_)))
+            || matches!(timeout(ANSWER_TIMEOUT, self.client.ask(&key, read)).await, Ok(Ok(_)))
     }
 }
 
@@ -435,6 +435,6 @@ fn shortage(stores: &[Observed], replicas: usize) -> Option<String> {
 
 /// Returns a line with the number of regions and the first ids, unless there are none.
 fn list(title: &str, ids: &[u64]) -> Option<String> {
-    let first = &ids[..ids.len().min(LISTED)];
+    let first = &ids[..ids.len().min(MAX_LISTED_REGIONS)];
     (!ids.is_empty()).then(|| format!("{title}: {}, such as {first:?}", ids.len()))
 }

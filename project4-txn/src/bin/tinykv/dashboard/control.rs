@@ -1,7 +1,8 @@
 //! The routes that change a playground, for the dashboard's buttons and `tinykv ctl`.
 //!
 //! Only the playground's main loop starts and stops stores. Such commands are sent to it as an
-//! [`Order`], and it answers when the command is done. The other routes do not need the loop.
+//! [`PlaygroundCommand`], and it answers when the command is done. The other routes do not need the
+//! loop.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -28,12 +29,12 @@ use crate::bench::Workload;
 use crate::client::Client;
 use crate::show::bytes;
 
-/// The maximum number of orders in the queue. When it is full, further requests wait.
-const ORDERS: usize = 16;
+/// The maximum number of commands in the queue. When it is full, further requests wait.
+const MAX_QUEUED_COMMANDS: usize = 16;
 
 /// A command to the playground's main loop.
 #[derive(Debug, Clone)]
-pub enum Order {
+pub enum PlaygroundCommand {
     /// Shut down a store.
     Stop(u64),
     /// Kill a store.
@@ -48,13 +49,13 @@ pub enum Order {
     StartScheduler(String),
 }
 
-/// An order, and the channel for its result.
-pub type PendingOrder = (Order, oneshot::Sender<Result<String, String>>);
+/// A command, and the channel for its result.
+pub type PendingCommand = (PlaygroundCommand, oneshot::Sender<Result<String, String>>);
 
 /// The state that the routes share.
 pub struct Control {
     token: String,
-    orders: mpsc::Sender<PendingOrder>,
+    commands: mpsc::Sender<PendingCommand>,
     links: Links,
     /// A mutex, because the loop writes and views read. It is locked only to copy the value.
     slots: Mutex<Vec<Slot>>,
@@ -66,18 +67,18 @@ pub struct Control {
 }
 
 impl Control {
-    /// Creates the state with a random token, and returns it with the queue of orders.
+    /// Creates the state with a random token, and returns it with the queue of commands.
     ///
     /// # Errors
     /// The system has no source of randomness.
-    pub fn new(links: Links) -> Result<(Arc<Control>, mpsc::Receiver<PendingOrder>), AnyError> {
+    pub fn new(links: Links) -> Result<(Arc<Control>, mpsc::Receiver<PendingCommand>), AnyError> {
         let mut secret = [0; 16];
         getrandom::fill(&mut secret).map_err(|e| format!("cannot create a random token: {e}"))?;
         let token = format!("{:032x}", u128::from_le_bytes(secret));
-        let (orders, asked) = mpsc::channel(ORDERS);
+        let (commands, asked) = mpsc::channel(MAX_QUEUED_COMMANDS);
         let control = Control {
             token,
-            orders,
+            commands,
             links,
             slots: Mutex::default(),
             pd: OnceCell::new(),
@@ -118,10 +119,10 @@ impl Control {
         }
     }
 
-    async fn order(&self, order: Order) -> Result<String, String> {
+    async fn command(&self, command: PlaygroundCommand) -> Result<String, String> {
         let (answer, told) = oneshot::channel();
         let away = || "the playground is ending".to_owned();
-        self.orders.send((order, answer)).await.map_err(|_| away())?;
+        self.commands.send((command, answer)).await.map_err(|_| away())?;
         told.await.map_err(|_| away())?
     }
 
@@ -176,32 +177,32 @@ async fn with_token(State(control): State<Arc<Control>>, request: Request, next:
 }
 
 async fn add(State((control, _)): State<Shared>) -> HttpResult {
-    http_result(control.order(Order::Add).await)
+    http_result(control.command(PlaygroundCommand::Add).await)
 }
 
 async fn store(
     State((control, _)): State<Shared>,
     Path((id, what)): Path<(u64, String)>,
 ) -> HttpResult {
-    let order = match what.as_str() {
-        "stop" => Order::Stop(id),
-        "kill" => Order::Kill(id),
-        "start" => Order::Start(id),
+    let command = match what.as_str() {
+        "stop" => PlaygroundCommand::Stop(id),
+        "kill" => PlaygroundCommand::Kill(id),
+        "start" => PlaygroundCommand::Start(id),
         _ => return Err((StatusCode::NOT_FOUND, format!("a store cannot `{what}`\n"))),
     };
-    http_result(control.order(order).await)
+    http_result(control.command(command).await)
 }
 
 async fn scheduler(
     State((control, _)): State<Shared>,
     Path((address, what)): Path<(String, String)>,
 ) -> HttpResult {
-    let order = match what.as_str() {
-        "kill" => Order::KillScheduler(address),
-        "start" => Order::StartScheduler(address),
+    let command = match what.as_str() {
+        "kill" => PlaygroundCommand::KillScheduler(address),
+        "start" => PlaygroundCommand::StartScheduler(address),
         _ => return Err((StatusCode::NOT_FOUND, format!("a scheduler cannot `{what}`\n"))),
     };
-    http_result(control.order(order).await)
+    http_result(control.command(command).await)
 }
 
 async fn link(

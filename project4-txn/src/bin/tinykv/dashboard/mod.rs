@@ -49,7 +49,7 @@ use crate::gc::{self, Collector};
 use control::Control;
 
 /// The time between two views.
-const EVERY: Duration = Duration::from_secs(1);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// No content from other servers, and no inline scripts or styles.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; \
@@ -127,7 +127,7 @@ where
     let (views, _) = watch::channel(String::new());
     let publisher = views.clone();
     tokio::spawn(task(async move {
-        let mut beats = stop.beats(EVERY);
+        let mut beats = stop.beats(REFRESH_INTERVAL);
         while beats.wait().await {
             if publisher.receiver_count() > 0 {
                 publisher.send_replace(make().await.to_string());

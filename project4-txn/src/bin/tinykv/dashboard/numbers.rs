@@ -18,7 +18,7 @@ pub(super) const PATH: &str = "/dashboard/numbers";
 const APPEND: &str = "tikv_raftstore_append_log_duration_seconds";
 
 /// The time limit for a store's answer. Without an answer, the store is drawn without metrics.
-const TIMEOUT: Duration = Duration::from_millis(700);
+const METRICS_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// Returns the metrics of a store.
 pub(super) async fn of(watch: &Watch) -> Value {
@@ -75,6 +75,6 @@ fn histogram(family: Option<&MetricFamily>, wanted: impl Fn(&str) -> bool) -> Va
 /// Requests the metrics of the store with this status address.
 pub(super) async fn ask(status_address: &str) -> Option<Value> {
     let asking = http::ask("GET", status_address, PATH, None);
-    let told = timeout(TIMEOUT, asking).await.ok()?.ok()?;
+    let told = timeout(METRICS_TIMEOUT, asking).await.ok()?.ok()?;
     serde_json::from_str(&told).ok()
 }

@@ -23,7 +23,7 @@ use crate::show::show;
 // The sizes of regions are in bytes here. The leaders report them, and the scheduler adds them up.
 
 /// The maximum number of regions in a view. More would be unreadable.
-const REGIONS: usize = 2_000;
+const MAX_SHOWN_REGIONS: usize = 2_000;
 
 /// Returns the scheduler's state with the metrics of each store.
 pub(super) async fn of_cluster(driver: Arc<Driver>, collector: Arc<Collector>) -> Value {
@@ -70,7 +70,7 @@ fn cluster_view(
     let lags = lags(told);
     let mut regions: Vec<&RegionInfo> = cluster.regions().iter().collect();
     regions.sort_by(|a, b| a.region.start_key.cmp(&b.region.start_key));
-    let regions = regions.into_iter().take(REGIONS).map(|info| {
+    let regions = regions.into_iter().take(MAX_SHOWN_REGIONS).map(|info| {
         let peers = info.region.peers.iter().map(|peer| {
             let state = match () {
                 () if info.is_down(peer.id) => "down",
@@ -136,7 +136,7 @@ pub(super) async fn of_store(watch: Watch) -> Value {
     let mut peers = watch.peers().await;
     peers.retain(|peer| !peer.region.peers.is_empty());
     peers.sort_by(|a, b| a.region.start_key.cmp(&b.region.start_key));
-    let regions: Vec<Value> = peers.iter().take(REGIONS).map(own_region).collect();
+    let regions: Vec<Value> = peers.iter().take(MAX_SHOWN_REGIONS).map(own_region).collect();
     let size: u64 = peers.iter().map(|peer| peer.size).sum();
     json!({
         "from": format!("store {}", watch.store()),

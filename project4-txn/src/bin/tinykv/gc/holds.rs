@@ -14,10 +14,10 @@ use txn::TimeStamp;
 use crate::client::pd::Scheduler;
 
 /// The age at which a transaction needs a hold, and the time between two checks.
-const SHORT: Duration = Duration::from_secs(1);
+const MIN_TXN_AGE_FOR_HOLD: Duration = Duration::from_secs(1);
 
 /// The time between two renewals of a hold.
-const RENEW: Duration = Duration::from_secs(10);
+const RENEW_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The time for which the hold of a killed client remains, in seconds.
 const TTL_SECONDS: i64 = 60;
@@ -43,7 +43,7 @@ impl Holds {
         let weak = Arc::downgrade(&holds);
         tokio::spawn(task(async move {
             loop {
-                sleep(SHORT).await;
+                sleep(MIN_TXN_AGE_FOR_HOLD).await;
                 let Some(holds) = weak.upgrade() else { return };
                 holds.update().await;
             }
@@ -58,7 +58,7 @@ impl Holds {
 
     /// Adds a transaction. It gets the hold if it stays open.
     pub fn begin(&self, start: TimeStamp) {
-        self.open().insert(start, Instant::now() + SHORT);
+        self.open().insert(start, Instant::now() + MIN_TXN_AGE_FOR_HOLD);
     }
 
     /// Gives an open transaction the hold at once.
@@ -78,7 +78,7 @@ impl Holds {
         let mut held = self.held.lock().await;
         let now = Instant::now();
         let oldest = self.open().iter().find(|(_, due)| **due <= now).map(|(start, _)| *start);
-        if held.0 == oldest && (oldest.is_none() || now < held.1 + RENEW) {
+        if held.0 == oldest && (oldest.is_none() || now < held.1 + RENEW_INTERVAL) {
             return;
         }
         // A transaction can write only while the safe point is below its start.

@@ -14,7 +14,7 @@ use crate::client::Client;
 use crate::show::show;
 
 /// The maximum number of locks in one response.
-pub(super) const PAGE: u32 = 256;
+pub(super) const MAX_LOCKS_PER_RESPONSE: u32 = 256;
 
 /// The result of a search.
 pub(super) struct Search {
@@ -40,7 +40,12 @@ impl Search {
         let mut from = Vec::new();
         loop {
             let (start_key, max_version) = (from.clone().into(), search.resolved_to.get());
-            let ask = ScanLockRequest { start_key, max_version, limit: PAGE, ..Default::default() };
+            let ask = ScanLockRequest {
+                start_key,
+                max_version,
+                limit: MAX_LOCKS_PER_RESPONSE,
+                ..Default::default()
+            };
             let (page, region) = client.ask_region(&keys::encode(&from), ask).await?;
             if let Some(error) = page.error {
                 // A lock is being written. It does not block a scan below its start timestamp.
@@ -55,7 +60,7 @@ impl Search {
                     search.stay_below(&locks[0]);
                 }
             }
-            from = match page.locks.get(PAGE as usize - 1) {
+            from = match page.locks.get(MAX_LOCKS_PER_RESPONSE as usize - 1) {
                 Some(last) => [&last.key[..], &[0]].concat(),
                 None if region.end_key.is_empty() => return Ok(search),
                 None => key::decode(&region.end_key)?.0,

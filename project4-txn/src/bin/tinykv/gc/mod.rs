@@ -37,12 +37,12 @@ use crate::client::Client;
 pub const PATH: &str = "/gc";
 
 /// The default time between two rounds.
-const INTERVAL: Duration = Duration::from_secs(600);
+const DEFAULT_INTERVAL: Duration = Duration::from_secs(600);
 
 /// The default life time: how long old versions stay readable. Official clients do not hold the
 /// safe point for their snapshots, and some collect garbage themselves with a life time of hours.
 /// One day is long enough for both cases.
-const LIFE_TIME: Duration = Duration::from_secs(86_400);
+const DEFAULT_LIFE_TIME: Duration = Duration::from_secs(86_400);
 
 /// The options of the collector.
 #[derive(clap::Args, Default)]
@@ -96,8 +96,12 @@ impl Collector {
         }
         let is_written = Part::Recovery.require().is_ok();
         Ok(Arc::new(Collector {
-            interval: if is_written { interval.unwrap_or(INTERVAL) } else { Duration::ZERO },
-            life_time: life_time.unwrap_or(LIFE_TIME),
+            interval: if is_written {
+                interval.unwrap_or(DEFAULT_INTERVAL)
+            } else {
+                Duration::ZERO
+            },
+            life_time: life_time.unwrap_or(DEFAULT_LIFE_TIME),
             scheduler: OnceLock::new(),
             obstacle: watch::Sender::new((!is_written).then(|| "it needs stages 4A to 4C".into())),
         }))

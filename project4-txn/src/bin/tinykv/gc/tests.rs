@@ -89,7 +89,8 @@ async fn locks_in_all_regions_are_resolved_before_their_primary_is_collected() {
     let cluster = Playground::start(config, pages).await.unwrap();
     let client = connect(cluster.scheduler().addr()).await;
     let start = an_hour_ago(&client).await;
-    let secondaries: Vec<_> = (0..=locks::PAGE).map(|n| format!("z{n}")).collect();
+    let secondaries: Vec<_> =
+        (0..=locks::MAX_LOCKS_PER_RESPONSE).map(|n| format!("z{n}")).collect();
     prewrite(&client, &["a".into()], start, 1).await;
     prewrite(&client, &secondaries, start, 1).await;
     prewrite(&client, &["dead".into()], start + 1, 1).await;

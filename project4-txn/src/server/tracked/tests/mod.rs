@@ -19,7 +19,7 @@ use standalone::server::{Stop, SystemClock, TikvService};
 use standalone::storage::{Cursor, DynCursor, MemReader, MemStorage};
 use tonic::Request;
 
-use super::skip::LONG_RUN;
+use super::skip::MIN_RECORDS_PER_RUN;
 use super::*;
 use crate::mvcc::{MvccReader, key};
 use crate::server::gc::Sweeper;
@@ -155,7 +155,7 @@ impl TestStore {
 
     fn assert_few_moves(&self, call: &str) {
         let moves = self.disk.moves.swap(0, Relaxed);
-        assert!(moves <= 3 * LONG_RUN, "the {call} moved cursors {moves} times");
+        assert!(moves <= 3 * MIN_RECORDS_PER_RUN, "the {call} moved cursors {moves} times");
     }
 }
 
