@@ -82,13 +82,13 @@ impl<S: Storage> Raft<S> {
 
     /// Handles a tick on a leader: sends heartbeats every `heartbeat_tick` ticks.
     ///
-    /// Each timer restarts when it expires.
+    /// Each timer restarts when it expires. A node that has stepped down sends no heartbeats.
     ///
     /// # Write now, needed later (also graded)
     /// - 2X: If `Config::check_quorum` is set, the leader also checks that a quorum still answers
     ///   it. For that, it calls `hears_a_quorum` once every `election_tick` ticks (not randomized),
     ///   and becomes a follower if that returns false. Count those ticks in `election_elapsed`,
-    ///   which is a second timer. A node that has stepped down sends no heartbeats.
+    ///   which is a second timer.
     pub(crate) fn tick_leader(&mut self) {
         // BEGIN SOLUTION 2AA.tick
         self.election_elapsed += 1;

@@ -215,7 +215,7 @@ impl<S: Storage> RawNode<S> {
     ///   was advanced last.
     ///
     /// # Write now, needed later (also graded)
-    /// - 2CA: An entry that a snapshot covers is not handed out.
+    /// - 2CA: A committed entry is handed out as above, unless a snapshot covers it.
     /// - 2CA: A snapshot that waits in the log is in each Ready until one of them is advanced.
     ///
     /// # Errors

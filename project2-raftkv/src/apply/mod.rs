@@ -115,8 +115,8 @@ impl<A: AdminExec> Apply<A> {
     /// - The result has the outcomes and the written bytes of all entries.
     ///
     /// # Write now, needed later (also graded)
-    /// - 2CB: Wherever a task begins, an admin command sees the entry before it as the last applied
-    ///   one.
+    /// - 2CB: An admin command sees the entry before it as the last applied one, also in the middle
+    ///   of a task.
     ///
     /// # Errors
     /// [`Error::Corrupt`] if an entry does not follow the last applied one. This store has then
@@ -158,8 +158,8 @@ impl<A: AdminExec> Apply<A> {
 
     /// Applies one entry as a whole, or refuses it as a whole. A refused entry writes nothing.
     ///
-    /// An entry without data is a new leader's first entry, which succeeds and changes nothing. Any
-    /// other has a `RaftCmdRequest`.
+    /// An `EntryNormal` without data is a new leader's first entry, which succeeds and changes
+    /// nothing. One with data has a `RaftCmdRequest`.
     ///
     /// The response has the entry's term, and one response for each write, with its type. The bytes
     /// of the writes are added to `written`.
@@ -169,10 +169,11 @@ impl<A: AdminExec> Apply<A> {
     /// say for which range it was made fits any.
     ///
     /// # Write now, needed later (also graded)
-    /// - 2CB: A request has either an admin command or writes. The response then has the entry's
-    ///   term and the admin command's response. The command's outcome is added to `outcomes`.
-    /// - 3B: An entry whose type is not `EntryNormal` is a change of members, with or without data.
-    ///   It is left to [`AdminExec::conf_change`], and its outcome is added to `outcomes`, too.
+    /// - 2CB: A request may have an admin command instead of writes. The response then has the
+    ///   entry's term and the admin command's response. The command's outcome is added to
+    ///   `outcomes`.
+    /// - 3B: An entry whose type is not `EntryNormal` is a change of members. It is left to
+    ///   [`AdminExec::conf_change`], and its outcome is added to `outcomes`, too.
     ///
     /// # Errors
     /// [`Refusal::Invalid`] if the data is not a request, and `EpochNotMatch` if it was made for

@@ -100,7 +100,7 @@ impl<S: Storage> MemberNode<S> {
     ///
     /// At most one change stays: the first that this leader may append without a transfer. A change
     /// that does not decode never stays. Neither does an `EntryConfChangeV2`: this node does not
-    /// support joint consensus (stage 3X).
+    /// support joint consensus.
     pub(super) fn sift(&self, entries: &mut [Entry]) -> Option<u64> {
         // BEGIN SOLUTION 3A.sift
         let mut kept = None;

@@ -65,7 +65,7 @@ impl<S: Storage> MemberNode<S> {
     /// - Only a voter can lead.
     /// - Writes wait for the transferee, so it must not be waiting for a snapshot. You may also
     ///   refuse a voter that will need a snapshot, before that is sent.
-    /// - It must also have every entry that counts as a change, up to
+    /// - The transferee must also have every entry that counts as a change, up to
     ///   [`Self::pending_conf_index()`]. Otherwise it might learn of its removal only as a leader.
     pub(super) fn can_lead(&self, id: u64) -> Result<()> {
         // BEGIN SOLUTION 3A.transfer

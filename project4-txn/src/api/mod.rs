@@ -130,7 +130,7 @@ impl<S: Storage> TxnApi<S> {
     /// context whose `term` is the reader's. Without changes, there is no write. The reader and the
     /// write both use the region, epoch and peer of `context`.
     ///
-    /// # What TiKV adds (also graded)
+    /// # What TiKV adds (write now, also graded)
     /// A successful write wakes the requests that wait for the changed locks, and removes the
     /// memory locks of these keys. A failed write does neither.
     ///

@@ -15,7 +15,7 @@ impl Client {
     /// If the client gives up later, the user must hear `Unknown` after such an attempt, and
     /// `Aborted` otherwise.
     ///
-    /// # What TiKV adds (also graded)
+    /// # What TiKV adds (write now, also graded)
     /// A one-phase commit without an answer is such an attempt, too.
     pub(super) fn commit_at(&mut self, commit_ts: TimeStamp) {
         // BEGIN SOLUTION 4D.commit
@@ -52,7 +52,7 @@ impl Client {
     ///   back the transaction. This is final, even if an earlier commit request is still on its
     ///   way, because it will not find a lock either.
     ///
-    /// # What TiKV adds (also graded)
+    /// # What TiKV adds (write now, also graded)
     /// `commit_ts_expired`: a reader was promised that the commit comes after its read, so the
     /// client gets a new commit timestamp.
     pub(super) fn primary_committed(&mut self, response: &CommitResponse) {

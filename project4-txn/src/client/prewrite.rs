@@ -29,7 +29,7 @@ impl Client {
     /// on, by the client's clock. But a store measures `lock_ttl` from the start of the
     /// transaction.
     ///
-    /// # What TiKV adds (also graded)
+    /// # What TiKV adds (write now, also graded)
     /// `try_one_pc` is set if these keys can use one-phase commit.
     pub(super) fn prewrite_request(&self, keys: &[Key]) -> Request {
         // BEGIN SOLUTION 4D.prewrite
@@ -65,7 +65,7 @@ impl Client {
     /// the commit. Locks of other transactions only delay a part, until `clear` has removed them.
     /// Any other error aborts the transaction, even if the response also has locks.
     ///
-    /// # What TiKV adds (also graded)
+    /// # What TiKV adds (write now, also graded)
     /// With a `one_pc_commit_ts`, the transaction ends as committed at that timestamp.
     pub(super) fn prewritten(&mut self, work: Work, response: &PrewriteResponse) {
         // BEGIN SOLUTION 4D.prewrite

@@ -45,15 +45,15 @@ pub fn commit(reader: &MvccReader, request: &CommitRequest) -> Result<Decided<Co
 /// A repeated commit changes nothing and returns the timestamp of the first one. A record of the
 /// kind `Lock` is a commit, too.
 ///
-/// # What TiKV adds (also graded)
+/// # What TiKV adds (write now, also graded)
 /// - A pessimistic lock has no value to commit, so the call fails and the lock stays.
 /// - The call fails with `commit_ts_expired` if `commit_ts` is below the lock's `min_commit_ts`.
 ///   Readers rely on that promise.
 ///
 /// # Errors
+/// - `commit_ts_expired`: see above.
 /// - `retryable` ([`errors::lock_not_found`]): the transaction has neither a commit record nor a
 ///   lock here. A pessimistic lock does not count.
-/// - `commit_ts_expired`: see above.
 pub(super) fn commit_key(
     reader: &MvccReader,
     txn: &mut MvccTxn,
@@ -95,7 +95,7 @@ pub(super) fn commit_key(
 ///
 /// A short value moves into the record. A long value is already in `default`.
 ///
-/// # What TiKV adds (also graded)
+/// # What TiKV adds (write now, also graded)
 /// Another transaction may have been rolled back at exactly `commit_ts`. Then this timestamp is in
 /// the lock's `rollback_ts`, or the key has a rollback record there. In this case, the new record
 /// has the flag `has_overlapped_rollback`. Without the flag, a late prewrite of the other

@@ -147,7 +147,7 @@ impl Prewriting<'_> {
     /// The lock has the request's primary, time to live, `for_update_ts`, `txn_size` and
     /// `min_commit_ts`.
     ///
-    /// # What TiKV adds (also graded)
+    /// # What TiKV adds (write now, also graded)
     /// The lock may replace `own`, a pessimistic lock of this transaction. Others rely on that
     /// lock, so neither its time to live nor its `min_commit_ts` may shrink, and its `rollback_ts`
     /// stay.
@@ -229,7 +229,7 @@ impl Prewriting<'_> {
 ///   snapshot, so it is not a conflict. Records of the kind `Lock` count, too, although they change
 ///   no value. Another transaction's rollback is never a conflict.
 ///
-/// # What TiKV adds (also graded)
+/// # What TiKV adds (write now, also graded)
 /// Even a pessimistic lock of this transaction is `Checked::Locked`, which the caller handles.
 ///
 /// # Errors

@@ -86,7 +86,7 @@ pub fn locks_from(
 /// another transaction may have locked the key. Such keys are skipped. A `commit_ts` of 0 means a
 /// rollback.
 ///
-/// # What TiKV adds (also graded)
+/// # What TiKV adds (write now, also graded)
 /// The pessimistic lock of a committed transaction has nothing to commit, and is removed without a
 /// record. Only the `kind` of a lock shows that it is pessimistic.
 ///

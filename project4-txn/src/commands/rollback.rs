@@ -79,7 +79,9 @@ pub(super) fn remove_lock(txn: &mut MvccTxn, key: &[u8], lock: &Lock) {
 ///
 /// The record is at the transaction's own `start_ts`.
 ///
-/// # What TiKV adds (also graded)
+/// # What TiKV adds (write now, also graded)
+/// There are two special cases:
+///
 /// - Another transaction's commit may be at exactly this timestamp. That record stays, and gets the
 ///   flag [`Write::has_overlapped_rollback`] instead.
 /// - An async-commit `other` may later commit at exactly this timestamp. So the timestamp is added

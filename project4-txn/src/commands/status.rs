@@ -39,7 +39,7 @@ pub use pessimistic::remove_outdated_lock;
 /// Otherwise its record decides, with `NoAction`. If it has neither, the rollback is recorded, with
 /// `LockNotExistRollback`. Another transaction's lock on the key decides nothing, and stays.
 ///
-/// # What TiKV adds (also graded)
+/// # What TiKV adds (write now, also graded)
 /// If the transaction has neither a lock nor a record, there are two exceptions. The first that
 /// fits applies:
 ///
@@ -103,7 +103,9 @@ pub fn check_txn_status(
 /// `TtlExpireRollback`. Otherwise it is alive, with `NoAction`. `caller_start_ts` plays no part in
 /// the expiry.
 ///
-/// # What TiKV adds (also graded)
+/// # What TiKV adds (write now, also graded)
+/// There are four special cases, which take precedence:
+///
 /// - With `verify_is_primary`, the lock must name `primary_key` as its primary. Otherwise, nothing
 ///   is decided here. The primary is verified first, even if the lock has expired.
 /// - An async-commit transaction may be committed although it still has its locks. It counts as

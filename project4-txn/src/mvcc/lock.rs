@@ -107,7 +107,9 @@ impl Lock {
     /// timestamp. Assume that the owner can commit at any timestamp that is not below its
     /// `start_ts`.
     ///
-    /// # What TiKV adds (also graded)
+    /// # What TiKV adds (write now, also graded)
+    /// These rules narrow the one above:
+    ///
     /// - A lock of a kind other than `Put` and `Delete` changes nothing.
     /// - The owner cannot commit below its `min_commit_ts`, either.
     /// - A lock whose owner is in [`Reading::bypass`] never blocks.

@@ -148,7 +148,7 @@ impl<'r> MvccReader<'r> {
     /// records below `start_ts`. Every record of this transaction but a `Rollback` is a commit,
     /// even one of the kind `Lock`.
     ///
-    /// # What TiKV adds (also graded)
+    /// # What TiKV adds (write now, also graded)
     /// Exactly at `start_ts`, another transaction's commit may carry this transaction's rollback
     /// ([`Write::has_overlapped_rollback`]). On a record at any other timestamp, that flag is about
     /// another transaction.
