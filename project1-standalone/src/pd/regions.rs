@@ -28,7 +28,7 @@ const DEFAULT_REGION_ID: u64 = 1;
 /// be split between the check and the write. There the check moves to the place that decides the
 /// order of writes.
 pub struct SoloRegions<S> {
-    storage: Arc<S>,
+    inner: Arc<S>,
     regions: Vec<Region>,
     /// The cluster's id, or 0 if requests for any cluster are served.
     cluster_id: u64,
@@ -37,7 +37,7 @@ pub struct SoloRegions<S> {
 impl<S: Storage> SoloRegions<S> {
     /// Creates a storage that checks each request against `regions` and passes it to `storage`.
     pub fn new(storage: Arc<S>, regions: Vec<Region>) -> Self {
-        SoloRegions { storage, regions, cluster_id: 0 }
+        SoloRegions { inner: storage, regions, cluster_id: 0 }
     }
 
     /// Refuses requests that name another cluster.
@@ -89,12 +89,12 @@ impl<S: Storage> Storage for SoloRegions<S> {
         }
         // Do not pass the context on. The inner storage has no regions, and it merges only writes
         // with equal contexts.
-        self.storage.write(&Context::default(), batch).await
+        self.inner.write(&Context::default(), batch).await
     }
 
     async fn reader(&self, context: &Context) -> Result<RegionReader<S::Reader>> {
         let region = self.region_of(context)?.clone();
-        let reader = self.storage.reader(&Context::default()).await?;
+        let reader = self.inner.reader(&Context::default()).await?;
         Ok(RegionReader { reader, region })
     }
 }

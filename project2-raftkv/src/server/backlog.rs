@@ -25,7 +25,7 @@ const ROUND_BYTES: usize = 256 << 10;
 
 /// The maximum size of the waiting inputs, in bytes. Beyond it, appends are dropped, and Raft
 /// repeats them. Other inputs push the oldest ones to the store, whose own limits then apply.
-const BACKLOG_BYTES: usize = 64 << 20;
+const MAX_BACKLOG_BYTES: usize = 64 << 20;
 
 /// The approximate memory of an input without its data, in bytes.
 const INPUT_BYTES: usize = 512;
@@ -75,7 +75,7 @@ impl<W> Backlog<W> {
     /// Keeps an input that brings data. Returns any other input.
     pub(super) fn filter(&mut self, input: Input<W>) -> Option<Input<W>> {
         let Some(bytes) = data_bytes(&input) else { return Some(input) };
-        if append_id(&input).is_some() && self.bytes + bytes + INPUT_BYTES > BACKLOG_BYTES {
+        if append_id(&input).is_some() && self.bytes + bytes + INPUT_BYTES > MAX_BACKLOG_BYTES {
             return None;
         }
         // A leader that probes repeats its append for each answered heartbeat. The copies of a large
@@ -110,7 +110,7 @@ impl<W> Backlog<W> {
     fn next(&self, paused: Paused) -> Option<usize> {
         let is_write = |input: &Input<W>| matches!(input, Input::Request(..));
         match paused {
-            _ if self.bytes > BACKLOG_BYTES => Some(0),
+            _ if self.bytes > MAX_BACKLOG_BYTES => Some(0),
             Paused::Nothing => (!self.waiting.is_empty()).then_some(0),
             Paused::Writes => self.waiting.iter().position(|(_, input)| !is_write(input)),
             Paused::All => None,
@@ -124,7 +124,7 @@ impl<W> Backlog<W> {
 
     /// Returns the size of the inputs that must wait for a later round than this one, in bytes.
     pub(super) fn beyond_round(&self) -> usize {
-        self.bytes.saturating_sub(ROUND_BYTES).min(BACKLOG_BYTES)
+        self.bytes.saturating_sub(ROUND_BYTES).min(MAX_BACKLOG_BYTES)
     }
 
     /// Removes and returns the next input for the store, unless only `left` bytes are waiting.
@@ -206,7 +206,7 @@ mod tests {
     #[test]
     fn a_full_backlog_drops_an_append_and_makes_room_for_a_write() {
         let mut backlog = Backlog::new();
-        backlog.filter(message(MessageType::MsgAppend, 1, BACKLOG_BYTES - INPUT_BYTES));
+        backlog.filter(message(MessageType::MsgAppend, 1, MAX_BACKLOG_BYTES - INPUT_BYTES));
         assert!(released(&mut backlog, Paused::All).is_empty());
         backlog.filter(message(MessageType::MsgAppend, 2, 0));
         assert!(released(&mut backlog, Paused::All).is_empty());

@@ -137,12 +137,12 @@ impl Lane {
 /// The transport to all other stores. Connections are created when they are needed.
 pub struct Transport<N: Neighbours> {
     queues: BTreeMap<(u64, Lane), Sender<RaftMessage>>,
-    line: Arc<Line<N>>,
+    shared: Arc<SharedTransport<N>>,
     runtime: Handle,
 }
 
 /// The shared state of all connections.
-struct Line<N: Neighbours> {
+struct SharedTransport<N: Neighbours> {
     neighbours: N,
     inputs: Inputs<N::Word>,
     transfers: Mutex<Transfers>,
@@ -151,8 +151,8 @@ struct Line<N: Neighbours> {
 impl<N: Neighbours> Transport<N> {
     /// Creates a transport. Call it on a tokio runtime, which will run its tasks.
     pub fn new(neighbours: N, inputs: Inputs<N::Word>) -> Self {
-        let line = Arc::new(Line { neighbours, inputs, transfers: Mutex::default() });
-        Transport { queues: BTreeMap::new(), line, runtime: Handle::current() }
+        let shared = Arc::new(SharedTransport { neighbours, inputs, transfers: Mutex::default() });
+        Transport { queues: BTreeMap::new(), shared, runtime: Handle::current() }
     }
 
     /// Returns the queue for entries to a store, and creates it if necessary. Its task reconnects
@@ -169,7 +169,7 @@ impl<N: Neighbours> Transport<N> {
         }
         self.queues.entry((to, lane)).or_insert_with(|| {
             let (queue, waiting) = channel(MAX_QUEUED_MESSAGES);
-            self.runtime.spawn(task(self.line.clone().deliver(to, Frames::new(waiting))));
+            self.runtime.spawn(task(self.shared.clone().deliver(to, Frames::new(waiting))));
             queue
         })
     }
@@ -192,33 +192,33 @@ impl<N: Neighbours> Transport<N> {
     /// previous snapshot is still on its way to that store, its result counts for both.
     pub fn stream(&self, stream: SnapStream) {
         let (region, to) = (stream.message.region_id, stream.to_store());
-        let line = self.line.clone();
-        let begun = line.transfers().begin(to, region, Instant::now());
+        let shared = self.shared.clone();
+        let begun = shared.transfers().begin(to, region, Instant::now());
         let Some((pause, turns)) = begun else { return };
         self.runtime.spawn(task(async move {
             sleep(pause).await;
             let _turn = turns.acquire().await;
-            let error = line.send_snapshot(to, stream).await.err().map(|e| with_causes(&e));
+            let error = shared.send_snapshot(to, stream).await.err().map(|e| with_causes(&e));
             let arrived = error.is_none();
             tracing::info!(region, store = to, arrived, error, "snapshot sent");
-            line.transfers().end(to, region, Instant::now());
-            line.inputs.put(Input::SnapshotSent { region, to, arrived }).await;
+            shared.transfers().end(to, region, Instant::now());
+            shared.inputs.put(Input::SnapshotSent { region, to, arrived }).await;
         }));
     }
 
     /// Returns the receiver of each snapshot that is being sent, in ascending order.
     pub(super) fn receivers(&self) -> Vec<u64> {
-        self.line.transfers().receivers()
+        self.shared.transfers().receivers()
     }
 
     /// Returns a function for [`Neighbours::confirmed_time`].
     pub(super) fn confirmed_time(&self) -> impl Fn() -> UnixSeconds + Send + use<N> {
-        let line = self.line.clone();
-        move || line.neighbours.confirmed_time()
+        let shared = self.shared.clone();
+        move || shared.neighbours.confirmed_time()
     }
 }
 
-impl<N: Neighbours> Line<N> {
+impl<N: Neighbours> SharedTransport<N> {
     fn transfers(&self) -> MutexGuard<'_, Transfers> {
         self.transfers.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -7,7 +7,7 @@
 
 use standalone::keys::RAW_PREFIX;
 
-const GROUP_BYTES: usize = 8;
+const ENCODING_GROUP_BYTES: usize = 8;
 
 /// The refusal of a transaction in a cluster that holds only raw keys.
 pub const NO_TRANSACTIONS: &str = "this cluster was created with --raw-only, so it has no \
@@ -17,10 +17,11 @@ pub const NO_TRANSACTIONS: &str = "this cluster was created with --raw-only, so 
 /// groups of eight bytes, each followed by `ff`. The last group is padded with zeros, and followed
 /// by `ff` minus the number of these zeros.
 pub fn encode(key: &[u8]) -> Vec<u8> {
-    let mut encoded = Vec::with_capacity((key.len() / GROUP_BYTES + 1) * (GROUP_BYTES + 1));
-    for at in 0..=key.len() / GROUP_BYTES {
-        let group = &key[at * GROUP_BYTES..key.len().min((at + 1) * GROUP_BYTES)];
-        let padding = GROUP_BYTES - group.len();
+    let mut encoded =
+        Vec::with_capacity((key.len() / ENCODING_GROUP_BYTES + 1) * (ENCODING_GROUP_BYTES + 1));
+    for at in 0..=key.len() / ENCODING_GROUP_BYTES {
+        let group = &key[at * ENCODING_GROUP_BYTES..key.len().min((at + 1) * ENCODING_GROUP_BYTES)];
+        let padding = ENCODING_GROUP_BYTES - group.len();
         encoded.extend_from_slice(group);
         encoded.extend(std::iter::repeat_n(0, padding));
         encoded.push(0xff - u8::try_from(padding).unwrap_or(0));
@@ -32,11 +33,13 @@ pub fn encode(key: &[u8]) -> Vec<u8> {
 fn encoding_in(bytes: &[u8]) -> Option<&[u8]> {
     let mut at = 0;
     loop {
-        let group = bytes.get(at..=at + GROUP_BYTES)?;
-        at += GROUP_BYTES + 1;
-        let padding = usize::from(0xff - group[GROUP_BYTES]);
-        if padding > GROUP_BYTES
-            || group[GROUP_BYTES - padding..GROUP_BYTES].iter().any(|&byte| byte != 0)
+        let group = bytes.get(at..=at + ENCODING_GROUP_BYTES)?;
+        at += ENCODING_GROUP_BYTES + 1;
+        let padding = usize::from(0xff - group[ENCODING_GROUP_BYTES]);
+        if padding > ENCODING_GROUP_BYTES
+            || group[ENCODING_GROUP_BYTES - padding..ENCODING_GROUP_BYTES]
+                .iter()
+                .any(|&byte| byte != 0)
         {
             return None;
         }
@@ -62,7 +65,7 @@ pub fn is_boundary(position: &[u8]) -> bool {
 pub fn boundary_of(engine_key: &[u8]) -> Option<Vec<u8>> {
     let (letter, position) = engine_key.split_first()?;
     if *letter == RAW_PREFIX {
-        return Some(encode(&position[..position.len().min(GROUP_BYTES)]));
+        return Some(encode(&position[..position.len().min(ENCODING_GROUP_BYTES)]));
     }
     encoding_in(position).map(<[u8]>::to_vec)
 }

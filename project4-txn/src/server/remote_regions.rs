@@ -28,7 +28,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The time limits for connecting and for one call.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
-const CALL_TIMEOUT: Duration = Duration::from_secs(1);
+const LEADER_CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The time limit for deleting a range in one region, with all attempts.
 const DELETE_RANGE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -88,7 +88,7 @@ impl AllRegions {
         keys: &[Vec<u8>],
     ) -> Result<(usize, CheckSecondaryLocksResponse), Status> {
         let first = keys.first().map(Vec::as_slice).unwrap_or_default();
-        let Leader { mut store, context, region } = self.leader(first, CALL_TIMEOUT).await?;
+        let Leader { mut store, context, region } = self.leader(first, LEADER_CALL_TIMEOUT).await?;
         let end = &region.end_key[..];
         let keys = &keys[..keys.len().min(MAX_KEYS_PER_CALL)];
         let count = keys.partition_point(|key| end.is_empty() || &encode(key)[..] < end);
@@ -108,7 +108,7 @@ impl AllRegions {
         start_version: u64,
         key: &[u8],
     ) -> Result<Option<KeyError>, Status> {
-        let Leader { mut store, context, .. } = self.leader(key, CALL_TIMEOUT).await?;
+        let Leader { mut store, context, .. } = self.leader(key, LEADER_CALL_TIMEOUT).await?;
         let keys = vec![key.to_vec().into()];
         let request = BatchRollbackRequest { context, start_version, keys };
         let answer = store.kv_batch_rollback(request).await?.into_inner();

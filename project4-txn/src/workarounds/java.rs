@@ -34,7 +34,7 @@ pub(crate) trait StoreRequest {
     type Response;
 
     /// True if the client repeats this call on a connection that it has not chosen for its context.
-    const KEEPS_CONNECTION: bool;
+    const RETRIED_ON_OLD_CONNECTION: bool;
 
     fn context(&mut self) -> Option<&mut Context>;
 
@@ -50,9 +50,10 @@ pub(crate) fn guide_java<Q: StoreRequest, F: FnOnce(&Context) -> bool>(
     let is_java = Client::of(request) == Client::Java;
     let context = request.get_mut().context().filter(|_| is_java);
     let answer = context.map(|context| {
-        let leader = context.peer.filter(|_| Q::KEEPS_CONNECTION && names_another_store(context));
+        let leader =
+            context.peer.filter(|_| Q::RETRIED_ON_OLD_CONNECTION && names_another_store(context));
         if let Some(peer) = &mut context.peer
-            && (Q::KEEPS_CONNECTION || context.replica_read)
+            && (Q::RETRIED_ON_OLD_CONNECTION || context.replica_read)
         {
             peer.store_id = 0;
         }
@@ -79,7 +80,7 @@ macro_rules! requests {
         $(impl StoreRequest for kvrpcpb::$request {
             type Response = kvrpcpb::$response;
 
-            const KEEPS_CONNECTION: bool = $keeps_connection;
+            const RETRIED_ON_OLD_CONNECTION: bool = $keeps_connection;
 
             fn context(&mut self) -> Option<&mut Context> {
                 self.context.as_mut()

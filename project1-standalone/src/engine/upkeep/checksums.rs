@@ -16,7 +16,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use super::saved::{self, Entry, Saved};
+use super::saved::{self, Entry, SavedChecksums};
 use crate::Error;
 
 /// The unit of a checksum in bytes. redb's pages are multiples of it. Only the file's header is
@@ -40,7 +40,7 @@ pub(in crate::engine) struct Checksums {
     /// The length in bytes from which the checksums are saved.
     min_saved_bytes: u64,
     /// `None` until the database is open, and after it was replaced. Locked before `known`.
-    saved: Mutex<Option<Saved>>,
+    saved: Mutex<Option<SavedChecksums>>,
     known: Mutex<Known>,
 }
 
@@ -140,7 +140,7 @@ impl Checksums {
         };
         let Some((block, _)) = blocks(offset, bytes).find(is_damaged) else { return Ok(()) };
         // The next start must find the damage, too.
-        lock(&self.saved).take().iter_mut().for_each(Saved::remove);
+        lock(&self.saved).take().iter_mut().for_each(SavedChecksums::remove);
         let at = u64::from(block) * BLOCK_BYTES as u64;
         let what = format!("the page at byte {at} has changed on the disk");
         let error = Error::Corrupt { file: self.path.display().to_string(), what };
@@ -184,7 +184,7 @@ impl Checksums {
         self.is_copy.store(false, Ordering::SeqCst);
         let mut saved = lock(&self.saved);
         if saved.is_none() && self.min_saved_bytes < u64::MAX && self.damage.get().is_none() {
-            let saved = saved.insert(Saved::of(&self.path));
+            let saved = saved.insert(SavedChecksums::of(&self.path));
             if self.is_large() { self.save_all(saved) } else { saved.remove() }
         }
     }
@@ -203,7 +203,7 @@ impl Checksums {
         self.path.metadata().is_ok_and(|file| file.len() >= self.min_saved_bytes)
     }
 
-    fn save_all(&self, saved: &mut Saved) {
+    fn save_all(&self, saved: &mut SavedChecksums) {
         let known = lock(&self.known);
         let all =
             (0..).zip(known.by_block.iter().copied()).filter(|&(_, sum)| sum != UNKNOWN_CHECKSUM);

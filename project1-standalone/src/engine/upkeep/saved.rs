@@ -28,7 +28,7 @@ const WORDS_PER_BLOCK: usize = 16;
 
 /// The file of one database.
 #[derive(Debug)]
-pub(super) struct Saved {
+pub(super) struct SavedChecksums {
     path: PathBuf,
     /// `None` if the file does not have all changes so far.
     file: Option<File>,
@@ -71,13 +71,13 @@ pub(super) fn load(database: &Path, header: u32) -> Option<Vec<Entry>> {
     replay(&fs::read(path_of(database)).ok()?, header)
 }
 
-impl Saved {
+impl SavedChecksums {
     /// Returns the file for a database. It is not touched yet.
     pub(super) fn of(database: &Path) -> Self {
-        Saved { path: path_of(database), file: None, words: 0 }
+        SavedChecksums { path: path_of(database), file: None, words: 0 }
     }
 
-    /// Returns true if [`Saved::replace`] must come before the next frame.
+    /// Returns true if [`SavedChecksums::replace`] must come before the next frame.
     pub(super) fn is_due(&self, blocks: usize) -> bool {
         self.file.is_none() || self.words > blocks.saturating_mul(WORDS_PER_BLOCK)
     }

@@ -136,9 +136,13 @@ impl Pd for Service {
             driver.wait_for_timestamps().await?;
             let answer = driver.answer_after(Needs::TimestampBound, |cluster, times| {
                 // Some clients hide the text of the refusal.
-                static WARNING: Once = Once::new();
+                static RAW_ONLY_WARNING: Once = Once::new();
                 if cluster.is_raw_only() {
-                    WARNING.call_once(|| tracing::warn!("a client wants transactions, but the cluster is --raw-only: use a raw client"));
+                    RAW_ONLY_WARNING.call_once(|| {
+                        tracing::warn!(
+                            "a client wants transactions, but the cluster is --raw-only: use a raw client"
+                        );
+                    });
                 }
                 cluster.tso(&request, times.wall)
             });

@@ -55,20 +55,20 @@ fn split_version(engine_key: &[u8]) -> Option<(&[u8], TimeStamp)> {
 
 /// The records that a run consists of. Each kind has runs of its own.
 #[derive(Clone, Copy)]
-enum Skipped {
+enum RunKind {
     Rollbacks,
     /// All records that leave their key's value as it is.
     RollbacksAndLocks,
 }
 
-impl Skipped {
-    const ALL: [Skipped; 2] = [Skipped::Rollbacks, Skipped::RollbacksAndLocks];
+impl RunKind {
+    const ALL: [RunKind; 2] = [RunKind::Rollbacks, RunKind::RollbacksAndLocks];
 
     /// Returns true for a record of this kind. A damaged record has none, so its reader reports it.
     fn includes(self, record: &[u8]) -> bool {
         Write::parse(record).is_ok_and(|write| match write.kind {
             WriteKind::Rollback => true,
-            WriteKind::Lock => matches!(self, Skipped::RollbacksAndLocks),
+            WriteKind::Lock => matches!(self, RunKind::RollbacksAndLocks),
             WriteKind::Put | WriteKind::Delete => false,
         })
     }
@@ -83,7 +83,7 @@ pub(super) struct Tracker {
 
 #[derive(Default)]
 struct State {
-    /// The runs of each kind of [`Skipped`].
+    /// The runs of each [`RunKind`].
     runs: [Runs; 2],
     /// The number of writes with changes that have ended.
     clock: u64,
@@ -92,7 +92,7 @@ struct State {
 }
 
 impl State {
-    fn runs(&mut self, skipped: Skipped) -> &mut Runs {
+    fn runs(&mut self, skipped: RunKind) -> &mut Runs {
         &mut self.runs[skipped as usize]
     }
 }
@@ -142,7 +142,7 @@ impl<S: Storage> Storage for Tracked<S> {
 struct InFlight<'t> {
     tracker: &'t Tracker,
     leadership: Leadership,
-    /// The stripes of its changes, for each kind of [`Skipped`].
+    /// The stripes of its changes, for each [`RunKind`].
     stripes: [Vec<usize>; 2],
     oldest_record: Option<TimeStamp>,
     /// False if the write may still take effect later.
@@ -151,7 +151,7 @@ struct InFlight<'t> {
 
 impl<'t> InFlight<'t> {
     fn begin(tracker: &'t Tracker, context: &Context, batch: &[Modify]) -> Self {
-        let stripes = Skipped::ALL.map(|skipped| begin_changes(tracker, skipped, batch));
+        let stripes = RunKind::ALL.map(|skipped| begin_changes(tracker, skipped, batch));
         let timestamps = batch.iter().filter_map(|modify| match modify {
             Modify::Put { cf: CF_WRITE, key, .. } => split_version(key).map(|(_, ts)| ts),
             _ => None,
@@ -168,7 +168,7 @@ impl<'t> InFlight<'t> {
 }
 
 /// Begins the changes that a batch makes to one kind of runs, and returns their stripes.
-fn begin_changes(tracker: &Tracker, skipped: Skipped, batch: &[Modify]) -> Vec<usize> {
+fn begin_changes(tracker: &Tracker, skipped: RunKind, batch: &[Modify]) -> Vec<usize> {
     let mut stripes = Vec::new();
     for modify in batch {
         match modify {

@@ -26,7 +26,7 @@ const MAX_RUNS: usize = 4096;
 
 /// The moment at which a reader was opened.
 #[derive(Clone, Copy)]
-pub(super) struct Opened {
+pub(super) struct ReaderStart {
     pub(super) leadership: Leadership,
     /// The tracker's clock before the snapshot was taken.
     pub(super) clock: u64,
@@ -36,7 +36,7 @@ struct Run {
     /// The engine key of the newest record.
     first: Vec<u8>,
     /// The earliest reader that may use the run.
-    since: Opened,
+    since: ReaderStart,
 }
 
 #[derive(Default)]
@@ -64,21 +64,21 @@ fn stripe_of(engine_key: &[u8]) -> usize {
 
 impl Runs {
     /// Returns the first and last engine key of the run around a record, if the reader may use it.
-    pub(super) fn around(&self, record: &[u8], reader: Opened) -> Option<(Vec<u8>, Vec<u8>)> {
+    pub(super) fn around(&self, record: &[u8], reader: ReaderStart) -> Option<(Vec<u8>, Vec<u8>)> {
         let (last, run) = self.overlapping(record, record)?;
         let usable = run.since.leadership == reader.leadership && run.since.clock <= reader.clock;
         usable.then(|| (run.first.clone(), last.clone()))
     }
 
     /// Adds a run that a reader has found, unless the reader may have missed a change.
-    pub(super) fn add(&mut self, first: Vec<u8>, last: Vec<u8>, reader: Opened) {
+    pub(super) fn add(&mut self, first: Vec<u8>, last: Vec<u8>, reader: ReaderStart) {
         let Leadership { region, term } = reader.leadership;
         let stripe = self.stripes.entry(stripe_of(&first)).or_default();
         let is_uncertain = stripe.uncertain.get(&region).is_some_and(|last| *last >= term);
         if stripe.in_flight > 0 || stripe.changed > reader.clock || is_uncertain {
             return;
         }
-        let since = Opened { clock: stripe.changed, ..reader };
+        let since = ReaderStart { clock: stripe.changed, ..reader };
         self.remove(&first, &last);
         if self.by_last.len() == MAX_RUNS {
             self.by_last.clear();

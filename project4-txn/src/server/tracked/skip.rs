@@ -16,8 +16,8 @@ use standalone::keys::KeyRange;
 use standalone::storage::{Cursor, DynCursor};
 use standalone::{Modify, Result, Storage, StorageReader};
 
-use super::runs::Opened;
-use super::{Leadership, Skipped, Tracker, region_of, split_version};
+use super::runs::ReaderStart;
+use super::{Leadership, RunKind, Tracker, region_of, split_version};
 use crate::server::shortage::Refusal;
 
 /// The number of records that a cursor steps over before it adds or extends a run.
@@ -64,7 +64,7 @@ impl<S: Storage> Storage for Skipping<S> {
         let clock = self.tracker.as_ref().map_or(0, |tracker| tracker.state().clock);
         let reader = self.storage.reader(context).await?;
         let leadership = Leadership { region: region_of(context), term: reader.term() };
-        let opened = Opened { leadership, clock };
+        let opened = ReaderStart { leadership, clock };
         Ok(SkipReader { reader, tracker: self.tracker.clone(), opened, writer: self.writer })
     }
 }
@@ -73,7 +73,7 @@ impl<S: Storage> Storage for Skipping<S> {
 pub(in crate::server) struct SkipReader<R> {
     reader: R,
     tracker: Option<Tracker>,
-    opened: Opened,
+    opened: ReaderStart,
     writer: Option<Writer>,
 }
 
@@ -112,7 +112,7 @@ fn is_single_key(range: &KeyRange) -> bool {
 struct SkipCursor {
     cursor: DynCursor,
     tracker: Option<Tracker>,
-    opened: Opened,
+    opened: ReaderStart,
     writer: Option<Writer>,
 }
 
@@ -130,14 +130,14 @@ impl SkipCursor {
                 return Ok(true);
             }
         }
-        self.pass(Skipped::RollbacksAndLocks)
+        self.pass(RunKind::RollbacksAndLocks)
     }
 
     /// Moves on to the next commit, or to the rollback at `start_ts` if that comes first. Returns
     /// false if there is neither.
     fn pass_other_rollbacks(&mut self, start_ts: u64) -> Result<bool> {
         let from = self.cursor.key().to_vec();
-        let commit = self.pass(Skipped::Rollbacks)?.then(|| self.cursor.key().to_vec());
+        let commit = self.pass(RunKind::Rollbacks)?.then(|| self.cursor.key().to_vec());
         let shared = split_version(&from).map_or(&[][..], |(shared, _)| shared);
         let own = [shared, &(!start_ts).to_be_bytes()].concat();
         let was_passed = from <= own && commit.as_ref().is_none_or(|commit| own < *commit);
@@ -152,7 +152,7 @@ impl SkipCursor {
     }
 
     /// Moves on while the records are of this kind. Returns false if no other record follows.
-    fn pass(&mut self, skipped: Skipped) -> Result<bool> {
+    fn pass(&mut self, skipped: RunKind) -> Result<bool> {
         if !skipped.includes(self.cursor.value()) {
             return Ok(true);
         }

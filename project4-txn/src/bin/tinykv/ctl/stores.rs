@@ -67,7 +67,7 @@ struct Observed {
     store: Store,
     condition: Condition,
     /// The free space in bytes, if the store is short of it.
-    space_left: Option<u64>,
+    free_bytes_if_short: Option<u64>,
 }
 
 impl Observed {
@@ -76,12 +76,12 @@ impl Observed {
     }
 
     fn is_short_of_space(&self) -> bool {
-        self.space_left.is_some()
+        self.free_bytes_if_short.is_some()
     }
 
     /// Returns true if the store takes no writes, not even as a follower. It then reports no space.
     fn is_full(&self) -> bool {
-        self.space_left == Some(0)
+        self.free_bytes_if_short == Some(0)
     }
 
     /// Returns true if the store runs and is not being removed.
@@ -279,14 +279,14 @@ impl Session {
     /// Calls all stores that are not removed.
     async fn observe(&self) -> Result<Vec<Observed>, AnyError> {
         let calls = self.client.pd().stores().await?.into_iter().map(async |store| {
-            let (condition, space_left) = if let Err(why) = self.call(&store).await {
+            let (condition, free_bytes_if_short) = if let Err(why) = self.call(&store).await {
                 (Condition::Silent(why), None)
             } else {
                 let stats = self.client.pd().stats(store.id).await?;
                 let condition = if stats.is_busy { Condition::Stuck } else { Condition::Works };
                 (condition, stats.is_short_of_space.then_some(stats.available))
             };
-            Ok(Observed { store, condition, space_left })
+            Ok(Observed { store, condition, free_bytes_if_short })
         });
         join_all(calls).await.into_iter().collect()
     }
@@ -399,7 +399,7 @@ fn without_majority(regions: &[pdpb::Region], stores: &[Observed], lacking: &[u6
 
 /// Returns a line for a store that is short of space.
 fn space_warning(seen: &Observed) -> Option<String> {
-    let (id, mib) = (seen.store.id, seen.space_left? >> 20);
+    let (id, mib) = (seen.store.id, seen.free_bytes_if_short? >> 20);
     Some(if seen.is_full() {
         let way_out = way_out_when_full(id);
         format!("store {id} has no space left on its disk, and takes no writes: {way_out}")
