@@ -94,7 +94,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Returns the members that have been silent for [`DOWN_SECONDS`], or whose store is absent.
     ///
-    /// A member's own silence is not enough: it is no fault while the region sleeps, and a new
+    /// A member's own silence is not enough: it is normal while the region sleeps, and a new
     /// leader has only begun to count it.
     fn down_members(&mut self, region: u64) -> Vec<pdpb::PeerStats> {
         let Some(replica) = self.replicas.get_mut(&region) else { return Vec::new() };

@@ -58,7 +58,7 @@ impl Plan<'_> {
         seen: Option<&Situation>,
     ) -> Situation {
         let has_flag = |flag: &str| record.flags.iter().any(|other| other == flag);
-        // Nobody has compared a stale record with the download, so only the name can tell.
+        // A stale record was not compared with the download, so only the name can tell.
         let stale = seen.map(|seen| &seen.work).filter(|_| has_flag(STALE));
         let has_new_name = stale.is_some_and(|work| work.upload != row.entry.upload);
         let sources = match &record.result {

@@ -1,4 +1,4 @@
-//! What an instructor expects of each run. The model knows nothing of report folders. It knows what
+//! An instructor's expectations of each run. The model knows nothing of report folders. It knows what
 //! she has read in the reports, and what she had read when she made each decision.
 //!
 //! - A decision holds while the student's situation is the one that she saw. Once that has changed
@@ -31,7 +31,7 @@ pub enum Expected {
     Review(&'static str),
 }
 
-/// What a report shows about a student.
+/// A student's state, as a report shows it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Situation {
     author: usize,
@@ -41,7 +41,7 @@ struct Situation {
     mark: Option<Mark>,
 }
 
-/// What the instructor remembers about a student.
+/// The instructor's memory of a student.
 #[derive(Debug, Clone, Default)]
 struct Memory {
     graded: Option<Submission>,
