@@ -181,7 +181,7 @@ impl Playground {
             match self.open().await {
                 Ok(_) => {}
                 Err(error) if error.downcast_ref().is_some_and(is_removed) => {
-                    self.folder_count += 1
+                    self.folder_count += 1;
                 }
                 Err(error) => return Err(format!("the folder store-{n}: {error}").into()),
             }

@@ -216,7 +216,7 @@ impl Driver {
                     return self.answer_after(Needs::NoWrites, |_, _| Some(answer)).await;
                 }
                 Some(None) if began.elapsed() < INCOMPLETE_ANSWER_TIMEOUT => {
-                    sleep(TICK_INTERVAL / 4).await
+                    sleep(TICK_INTERVAL / 4).await;
                 }
                 Some(None) => return self.member(|member| Err(not_leader(member))).transpose(),
             }

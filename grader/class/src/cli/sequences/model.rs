@@ -1,4 +1,4 @@
-//! An instructor's expectations of each run. The model knows nothing of report folders. It knows what
+//! The expected results of each run. The model knows nothing of report folders. It knows what
 //! she has read in the reports, and what she had read when she made each decision.
 //!
 //! - A decision holds while the student's situation is the one that she saw. Once that has changed
