@@ -62,11 +62,10 @@ impl<S: Storage> MemberNode<S> {
 
     /// Checks that the given node can take over leadership now. The error is `CannotLead`.
     ///
-    /// - Only a voter can lead.
+    /// - Only a voter can lead. It must also have every entry that counts as a change, up to
+    ///   [`Self::pending_conf_index()`]. Otherwise it might learn of its removal only as a leader.
     /// - Writes wait for the transferee, so it must not be waiting for a snapshot. You may also
     ///   refuse a voter that will need a snapshot, before that is sent.
-    /// - The transferee must also have every entry that counts as a change, up to
-    ///   [`Self::pending_conf_index()`]. Otherwise it might learn of its removal only as a leader.
     pub(super) fn can_lead(&self, id: u64) -> Result<()> {
         // BEGIN SOLUTION 3A.transfer
         let no = |why| Err(Error::CannotLead { id, why });
