@@ -85,6 +85,16 @@ describe() ( # describe TREE FOLDER: writes rustdoc's description of each librar
     mv "$CARGO_TARGET_DIR"/doc/*.json "$2"
 )
 
+# Generated protocol types may gain fields and variants. The other steps check the condition for that:
+# the released solutions still compile.
+only_protocol_grew() { # only_protocol_grew REPORT: judges the failures that cargo-semver-checks has printed
+    awk '/^--- failure / { is_growth = $3 ~ /^(constructible_struct_adds_field|enum_variant_added):$/ }
+        /^Failed in:/ { in_list = 1; next }
+        !NF { in_list = 0 }
+        in_list { if (is_growth && /\/generated\//) grown++; else broken++ }
+        END { exit !(grown && !broken) }' "$1"
+}
+
 promise.api() {
     local last old today crate broken=()
     last=$(releases | tail -n 1)
@@ -96,7 +106,8 @@ promise.api() {
     for crate in *.json; do
         echo "--- ${crate%.json}"
         "$cache/semver-checks-$SEMVER_CHECKS/bin/cargo-semver-checks" semver-checks --release-type minor \
-            --baseline-rustdoc "$crate" --current-rustdoc "$logs/api-new/$crate" || broken+=("${crate%.json}")
+            --color never --baseline-rustdoc "$crate" --current-rustdoc "$logs/api-new/$crate" |
+            tee "$logs/api-report" || only_protocol_grew "$logs/api-report" || broken+=("${crate%.json}")
     done
     [ ${#broken[@]} -eq 0 ] || fail "these crates break programs that used $last: ${broken[*]}"
 }
