@@ -76,7 +76,7 @@ fn a_proposal_holds_entries_from_its_commit_until_its_sync() {
     intake.propose(&large());
     for _ in 0..3 * SYNC_TICKS {
         intake.tick(SHORT, WRITING);
-        assert!(intake.delays_entries(), "a slow disk is no reason to give up");
+        assert!(intake.delays_entries(), "the store must keep waiting for a slow disk");
     }
     intake.tick(SHORT, Progress::DONE);
     assert!(!intake.delays_writes());

@@ -87,7 +87,8 @@ pub struct Args {
     keys: Option<u64>,
 
     /// The size of a value, in bytes
-    #[arg(long, value_name = "BYTES", default_value_t = DEFAULT_VALUE_BYTES, value_parser = clap::value_parser!(u32).range(0..=1_048_576))]
+    #[arg(long, value_name = "BYTES", default_value_t = DEFAULT_VALUE_BYTES)]
+    #[arg(value_parser = clap::value_parser!(u32).range(0..=1_048_576))]
     value_size: u32,
 
     /// Use the records of an earlier run with the same number of records
