@@ -24,10 +24,12 @@ use crate::region;
 pub const MAX_ENTRY_LEN: usize = 8 << 20;
 
 /// The maximum length of a header in bytes: ids, an epoch, a term, and flags.
-const HEADER_LEN: usize = 256;
+const MAX_HEADER_BYTES: usize = 256;
 
-const _: () =
-    assert!(MAX_BATCH_LEN + HEADER_LEN <= MAX_ENTRY_LEN, "a batch at its limit fits into an entry");
+const _: () = assert!(
+    MAX_BATCH_LEN + MAX_HEADER_BYTES <= MAX_ENTRY_LEN,
+    "a batch at its limit fits into an entry"
+);
 
 /// Creates a request that writes `batch`.
 pub fn write_request(header: RaftRequestHeader, batch: Vec<Modify>) -> Box<RaftCmdRequest> {

@@ -37,17 +37,17 @@ pub const JOURNAL_MARKED_KEY: [u8; 2] = [LOCAL_PREFIX, 0x07];
 /// The key of the number of times that the store was opened. Both files have it.
 pub const OPENINGS_KEY: [u8; 2] = [LOCAL_PREFIX, 0x08];
 
-const RAFT: u8 = 0x02;
-const META: u8 = 0x03;
-const KNOWN_DISK: u8 = 0x05;
+const RAFT_PREFIX: u8 = 0x02;
+const META_PREFIX: u8 = 0x03;
+const KNOWN_DISK_PREFIX: u8 = 0x05;
 
-const LOG: u8 = 0x01;
-const RAFT_STATE: u8 = 0x02;
-const APPLY_STATE: u8 = 0x03;
-const SNAPSHOT_RAFT_STATE: u8 = 0x04;
-const SNAPSHOT_PART: u8 = 0x06;
-const SNAPSHOT_INSTALL: u8 = 0x07;
-const REGION_STATE: u8 = 0x01;
+const LOG_SUFFIX: u8 = 0x01;
+const RAFT_STATE_SUFFIX: u8 = 0x02;
+const APPLY_STATE_SUFFIX: u8 = 0x03;
+const SNAPSHOT_RAFT_STATE_SUFFIX: u8 = 0x04;
+const SNAPSHOT_PART_SUFFIX: u8 = 0x06;
+const SNAPSHOT_INSTALL_SUFFIX: u8 = 0x07;
+const REGION_STATE_SUFFIX: u8 = 0x01;
 
 fn key(kind: u8, region: u64, suffix: u8) -> Vec<u8> {
     let mut key = vec![LOCAL_PREFIX, kind];
@@ -57,78 +57,81 @@ fn key(kind: u8, region: u64, suffix: u8) -> Vec<u8> {
 }
 
 fn numbered(region: u64, suffix: u8, number: u64) -> Vec<u8> {
-    let mut key = key(RAFT, region, suffix);
+    let mut key = key(RAFT_PREFIX, region, suffix);
     key.extend(number.to_be_bytes());
     key
 }
 
 /// Returns the key of a round's entries. `index` is the index of the first one.
 pub fn log_key(region: u64, index: u64) -> Vec<u8> {
-    numbered(region, LOG, index)
+    numbered(region, LOG_SUFFIX, index)
 }
 
 /// Returns the index in a key of [`log_key`], or `None` for a key of another kind.
 pub fn log_index(region: u64, log_key: &[u8]) -> Option<u64> {
-    let index = log_key.strip_prefix(&key(RAFT, region, LOG)[..])?;
+    let index = log_key.strip_prefix(&key(RAFT_PREFIX, region, LOG_SUFFIX)[..])?;
     Some(u64::from_be_bytes(index.try_into().ok()?))
 }
 
 /// Returns the range of all rounds whose first index is in `from..to`. If `to` is `None`, the range
 /// has no upper bound.
 pub fn log_range(region: u64, from: u64, to: Option<u64>) -> KeyRange {
-    let end = to.map_or_else(|| key(RAFT, region, LOG + 1), |to| log_key(region, to));
+    let end = to.map_or_else(|| key(RAFT_PREFIX, region, LOG_SUFFIX + 1), |to| log_key(region, to));
     KeyRange { start: log_key(region, from), end }
 }
 
 /// Returns the key of a peer's `RaftLocalState`.
 pub fn raft_state_key(region: u64) -> Vec<u8> {
-    key(RAFT, region, RAFT_STATE)
+    key(RAFT_PREFIX, region, RAFT_STATE_SUFFIX)
 }
 
 /// Returns the range of all keys that a region has in the log's file.
 pub fn raft_range(region: u64) -> KeyRange {
-    KeyRange { start: key(RAFT, region, 0), end: key(RAFT, region, 0xff) }
+    KeyRange { start: key(RAFT_PREFIX, region, 0), end: key(RAFT_PREFIX, region, 0xff) }
 }
 
 /// Returns the region of a key in a [`raft_range`], or `None` for a key of another kind.
 pub(crate) fn region_of(key: &[u8]) -> Option<u64> {
-    Some(u64::from_be_bytes(*key.strip_prefix(&[LOCAL_PREFIX, RAFT])?.first_chunk()?))
+    Some(u64::from_be_bytes(*key.strip_prefix(&[LOCAL_PREFIX, RAFT_PREFIX])?.first_chunk()?))
 }
 
 /// Returns the key of a peer's `RaftApplyState`.
 pub fn apply_state_key(region: u64) -> Vec<u8> {
-    key(RAFT, region, APPLY_STATE)
+    key(RAFT_PREFIX, region, APPLY_STATE_SUFFIX)
 }
 
 /// Returns the key of the copy of `RaftLocalState` that is written with an installed snapshot.
 pub fn snapshot_raft_state_key(region: u64) -> Vec<u8> {
-    key(RAFT, region, SNAPSHOT_RAFT_STATE)
+    key(RAFT_PREFIX, region, SNAPSHOT_RAFT_STATE_SUFFIX)
 }
 
 /// Returns the key of a staged part of an incoming snapshot.
 pub fn snapshot_part_key(region: u64, part: u64) -> Vec<u8> {
-    numbered(region, SNAPSHOT_PART, part)
+    numbered(region, SNAPSHOT_PART_SUFFIX, part)
 }
 
 /// Returns the range of all staged parts of a region's incoming snapshot.
 pub fn snapshot_parts(region: u64) -> KeyRange {
-    KeyRange { start: key(RAFT, region, SNAPSHOT_PART), end: key(RAFT, region, SNAPSHOT_PART + 1) }
+    KeyRange {
+        start: key(RAFT_PREFIX, region, SNAPSHOT_PART_SUFFIX),
+        end: key(RAFT_PREFIX, region, SNAPSHOT_PART_SUFFIX + 1),
+    }
 }
 
 /// Returns the key of the progress of an installation in several steps.
 pub fn snapshot_install_key(region: u64) -> Vec<u8> {
-    key(RAFT, region, SNAPSHOT_INSTALL)
+    key(RAFT_PREFIX, region, SNAPSHOT_INSTALL_SUFFIX)
 }
 
 /// Returns the key of a peer's `RegionLocalState`.
 pub fn region_state_key(region: u64) -> Vec<u8> {
-    key(META, region, REGION_STATE)
+    key(META_PREFIX, region, REGION_STATE_SUFFIX)
 }
 
 /// Returns the key for the number of a store's first known disk. For store 0, the key records that
 /// the group has accepted this store.
 pub fn known_disk_key(store: u64) -> Vec<u8> {
-    let mut key = vec![LOCAL_PREFIX, KNOWN_DISK];
+    let mut key = vec![LOCAL_PREFIX, KNOWN_DISK_PREFIX];
     key.extend(store.to_be_bytes());
     key
 }

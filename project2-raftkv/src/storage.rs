@@ -44,7 +44,7 @@ pub struct RaftStorage<I> {
     /// The cluster's id, or 0 if requests for any cluster are served.
     cluster_id: u64,
     /// The store's id, or 0 if requests for any store are served.
-    store: u64,
+    store_id: u64,
     /// The level and the text for refusals, while the store is short of space.
     shortage: RwLock<Option<(Shortage, String)>>,
 }
@@ -52,7 +52,7 @@ pub struct RaftStorage<I> {
 impl<I: Inbox> RaftStorage<I> {
     /// Creates the storage of the store behind this inbox.
     pub fn new(inbox: I) -> Self {
-        RaftStorage { inbox, cluster_id: 0, store: 0, shortage: RwLock::default() }
+        RaftStorage { inbox, cluster_id: 0, store_id: 0, shortage: RwLock::default() }
     }
 
     /// Refuses requests that name another cluster.
@@ -64,7 +64,7 @@ impl<I: Inbox> RaftStorage<I> {
     /// Refuses requests that name another store.
     #[must_use]
     pub fn on_store(self, store: u64) -> Self {
-        RaftStorage { store, ..self }
+        RaftStorage { store_id: store, ..self }
     }
 
     /// Checks the context of a request. Reads and writes do this by themselves.
@@ -73,7 +73,7 @@ impl<I: Inbox> RaftStorage<I> {
     /// The errors of [`check_context`] and [`check_store`].
     pub fn check(&self, context: &Context) -> Result<(), Error> {
         check_context(context, self.cluster_id)?;
-        check_store(context, self.store)
+        check_store(context, self.store_id)
     }
 }
 

@@ -27,14 +27,14 @@ use tokio::net::TcpListener;
 pub(crate) struct Pages {
     listener: TcpListener,
     /// The host in `--status-addr`.
-    name: Arc<str>,
+    host_name: Arc<str>,
 }
 
 /// Listens on the address of the status pages.
 pub(crate) async fn bind(addr: &str) -> Result<Pages, Error> {
     let refused = |why| Error::CannotListen { flag: "--status-addr", addr: addr.to_owned(), why };
     let listener = TcpListener::bind(addr).await.map_err(|e| refused(e.to_string()))?;
-    Ok(Pages { listener, name: without_port(addr).into() })
+    Ok(Pages { listener, host_name: without_port(addr).into() })
 }
 
 impl Pages {
@@ -46,7 +46,7 @@ impl Pages {
     /// Serves `router` until `stop`.
     pub(crate) async fn serve(self, mut router: Router, stop: Stop) {
         if self.addr().is_ok_and(|addr| addr.ip().is_loopback()) {
-            router = router.layer(from_fn_with_state(self.name.clone(), no_foreign_name));
+            router = router.layer(from_fn_with_state(self.host_name.clone(), no_foreign_name));
         }
         if let Err(error) = axum::serve(self, router).with_graceful_shutdown(stop.stopped()).await {
             tracing::error!(%error, "the status pages have stopped");

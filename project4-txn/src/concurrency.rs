@@ -94,7 +94,7 @@ struct State {
     locks: BTreeMap<Vec<u8>, InMemory>,
     next_ticket: u64,
     /// The unsynced regions, each with the leadership for which [`Concurrency::unsync`] was called.
-    unsynced: BTreeMap<u64, u64>,
+    unsynced_leaderships: BTreeMap<u64, u64>,
     wakers: Vec<Waker>,
 }
 
@@ -239,7 +239,7 @@ impl Concurrency {
     /// that no earlier leadership of the region had.
     pub fn unsync(&self, region: u64, leadership: u64) {
         let mut state = self.state();
-        state.unsynced.insert(region, leadership);
+        state.unsynced_leaderships.insert(region, leadership);
     }
 
     /// Removes the memory locks of `[start, end)`, because this store became the leader there. The
@@ -265,8 +265,8 @@ impl Concurrency {
         }
         self.raise(ts);
         let mut state = self.state();
-        if state.unsynced.get(&region) == Some(&leadership) {
-            state.unsynced.remove(&region);
+        if state.unsynced_leaderships.get(&region) == Some(&leadership) {
+            state.unsynced_leaderships.remove(&region);
         }
         let woken = std::mem::take(&mut state.wakers);
         drop(state);
@@ -275,7 +275,7 @@ impl Concurrency {
 
     /// Returns true if this store may choose commit timestamps in `region`.
     pub fn is_synced(&self, region: u64) -> bool {
-        !self.state().unsynced.contains_key(&region)
+        !self.state().unsynced_leaderships.contains_key(&region)
     }
 
     /// Returns a future that completes when `region` is in sync.
@@ -283,7 +283,7 @@ impl Concurrency {
         let concurrency = self.clone();
         poll_fn(move |cx| {
             let mut state = concurrency.state();
-            if state.unsynced.contains_key(&region) {
+            if state.unsynced_leaderships.contains_key(&region) {
                 state.wakers.push(cx.waker().clone());
                 return Poll::Pending;
             }
@@ -359,7 +359,7 @@ impl Concurrency {
     /// Returns the number of regions that are not in sync.
     #[cfg(feature = "server")]
     pub(crate) fn unsynced_regions(&self) -> usize {
-        self.state().unsynced.len()
+        self.state().unsynced_leaderships.len()
     }
 
     /// Removes the memory lock of `key`, because the storage now has a newer state of its lock.

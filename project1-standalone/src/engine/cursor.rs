@@ -30,9 +30,9 @@ pub struct Cursor {
     range: KeyRange,
     direction: Direction,
     inner: Option<Inner>,
-    current: Option<(Guard, Guard)>,
+    current_pair: Option<(Guard, Guard)>,
     /// Keeps the file open while the engine replaces it.
-    _reader: Arc<()>,
+    _reader_token: Arc<()>,
 }
 
 impl Cursor {
@@ -43,7 +43,7 @@ impl Cursor {
         reader: Arc<()>,
     ) -> Result<Self> {
         let inner = open_range(&table, &range.start, &range.end, false)?;
-        Ok(Cursor { table, range, direction, inner, current: None, _reader: reader })
+        Ok(Cursor { table, range, direction, inner, current_pair: None, _reader_token: reader })
     }
 
     /// Moves to the next pair in the cursor's direction. Returns false at the end of the range.
@@ -57,10 +57,10 @@ impl Cursor {
             (Some(inner), Direction::Forward) => inner.next(),
             (Some(inner), Direction::Reverse) => inner.next_back(),
         };
-        self.current = next
+        self.current_pair = next
             .transpose()
             .map_err(|e| open::storage_error("read the next key of a range", e.into()))?;
-        Ok(self.current.is_some())
+        Ok(self.current_pair.is_some())
     }
 
     /// Moves to the first pair at or beyond `key` in the cursor's direction: forwards to the
@@ -69,7 +69,7 @@ impl Cursor {
     /// pair.
     pub fn seek(&mut self, key: &[u8]) -> Result<bool> {
         let (table, KeyRange { start, end }) = (&self.table, &self.range);
-        self.current = None;
+        self.current_pair = None;
         self.inner = match self.direction {
             Direction::Forward => open_range(table, key.max(start), end, false)?,
             Direction::Reverse if key >= &end[..] => open_range(table, start, end, false)?,
@@ -84,7 +84,7 @@ impl Cursor {
     /// If the last [`Cursor::advance`] or [`Cursor::seek`] did not return true.
     #[inline]
     pub fn key(&self) -> &[u8] {
-        self.current.as_ref().expect("the cursor is on a pair").0.value()
+        self.current_pair.as_ref().expect("the cursor is on a pair").0.value()
     }
 
     /// Returns the value at the cursor's position.
@@ -93,7 +93,7 @@ impl Cursor {
     /// See [`Cursor::key`].
     #[inline]
     pub fn value(&self) -> &[u8] {
-        self.current.as_ref().expect("the cursor is on a pair").1.value()
+        self.current_pair.as_ref().expect("the cursor is on a pair").1.value()
     }
 }
 

@@ -16,7 +16,7 @@ use crate::{Error, Result};
 
 /// The length of a file from which [`Engine::open_lazily`] saves its checksums, in bytes. A shorter
 /// one is verified at the start, and keeps its cheaper commits.
-const LARGE_BYTES: u64 = 64 << 20;
+const MIN_BYTES_TO_SAVE_CHECKSUMS: u64 = 64 << 20;
 
 /// Options for opening an [`Engine`].
 #[derive(Debug, Clone)]
@@ -76,7 +76,7 @@ impl Options {
         let file = FileBackend::new(file).map_err(|e| open_error(path, e))?;
         let file = CheckedFile::new(file, checksums.clone());
         let db = builder.create_with_backend(file).map_err(|e| open_error(path, e))?;
-        Ok(Current { db, readers: Arc::default(), checksums: Some(checksums) })
+        Ok(Current { db, reader_token: Arc::default(), checksums: Some(checksums) })
     }
 
     // Creates the missing tables, because a snapshot cannot. redb creates a table when a write
@@ -118,7 +118,7 @@ impl Engine {
     /// # Errors
     /// Those of [`Engine::open`].
     pub fn open_lazily(dir: &Path, name: &str, options: &Options) -> Result<Self> {
-        Self::open_saving_from(LARGE_BYTES, dir, name, options)
+        Self::open_saving_from(MIN_BYTES_TO_SAVE_CHECKSUMS, dir, name, options)
     }
 
     pub(super) fn open_saving_from(
@@ -207,7 +207,12 @@ impl Engine {
     fn without_path(file: impl StorageBackend, options: &Options, damage: Damage) -> Result<Self> {
         let db = options.builder().create_with_backend(file);
         let db = db.map_err(|e| open_error(Path::new("in memory"), e))?;
-        Self::new(Current { db, readers: Arc::default(), checksums: None }, options, None, damage)
+        Self::new(
+            Current { db, reader_token: Arc::default(), checksums: None },
+            options,
+            None,
+            damage,
+        )
     }
 
     fn new(

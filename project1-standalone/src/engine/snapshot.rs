@@ -18,7 +18,7 @@ pub struct Snapshot {
     // Opened on first use, because most requests read only one of the column families. This is an
     // array because every request creates a snapshot: a `Vec` took a twentieth of a get's time.
     tables: [OnceLock<Arc<Table>>; MAX_CFS],
-    reader: Arc<()>,
+    reader_token: Arc<()>,
 }
 
 impl Snapshot {
@@ -31,7 +31,7 @@ impl Snapshot {
             transaction,
             cfs,
             tables: Default::default(),
-            reader: current.readers.clone(),
+            reader_token: current.reader_token.clone(),
         })
     }
 
@@ -48,7 +48,7 @@ impl Snapshot {
 
     /// Returns a cursor over `range`. It starts before the first pair in its `direction`.
     pub fn cursor(&self, cf: CfName, range: KeyRange, direction: Direction) -> Result<Cursor> {
-        Cursor::new(self.table(cf)?.clone(), range, direction, self.reader.clone())
+        Cursor::new(self.table(cf)?.clone(), range, direction, self.reader_token.clone())
     }
 
     pub(super) fn table(&self, cf: CfName) -> Result<&Arc<Table>> {

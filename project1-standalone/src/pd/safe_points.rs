@@ -24,7 +24,7 @@ use proto::pdpb::{
 };
 
 /// The scope that a client without a keyspace sends.
-const WHOLE_CLUSTER: KeyspaceScope = KeyspaceScope { keyspace_id: u32::MAX };
+const WHOLE_CLUSTER_SCOPE: KeyspaceScope = KeyspaceScope { keyspace_id: u32::MAX };
 
 /// Both safe points at one moment. Each is a timestamp, or 0 if it was never set.
 ///
@@ -58,7 +58,7 @@ impl SafePoints {
     ) -> Result<GcState, Error> {
         check_scope(request.keyspace_scope)?;
         Ok(GcState {
-            keyspace_scope: Some(WHOLE_CLUSTER),
+            keyspace_scope: Some(WHOLE_CLUSTER_SCOPE),
             txn_safe_point: self.txn,
             gc_safe_point: self.gc,
             gc_barriers: if request.exclude_gc_barriers { Vec::new() } else { holds },
@@ -128,7 +128,7 @@ pub fn barrier(service: &[u8], safe_point: u64, seconds_left: u64) -> GcBarrierI
 
 fn check_scope(scope: Option<KeyspaceScope>) -> Result<(), Error> {
     match scope {
-        None | Some(WHOLE_CLUSTER) => Ok(()),
+        None | Some(WHOLE_CLUSTER_SCOPE) => Ok(()),
         Some(KeyspaceScope { keyspace_id }) => Err(invalid(format!(
             "keyspace {keyspace_id} does not exist, because TinyKV has no keyspaces: connect \
              without one"

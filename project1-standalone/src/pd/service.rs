@@ -31,10 +31,10 @@ use crate::server::{Stop, SystemClock};
 use crate::{Error, Result, Storage};
 
 /// The ledger's record of the holds.
-const HOLDS: &str = "gc_holds";
+const HOLDS_RECORD: &str = "gc_holds";
 
 /// The ledger's record of the transaction safe point.
-const TXN_SAFE_POINT: &str = "txn_safe_point";
+const TXN_SAFE_POINT_RECORD: &str = "txn_safe_point";
 
 /// The service. Calls that only a real cluster needs answer UNIMPLEMENTED.
 pub struct PdService<T, S> {
@@ -70,8 +70,8 @@ impl<T: Topology, S: Storage> PdService<T, S> {
     pub async fn new(topology: T, ledger: Ledger<S>, stop: Stop) -> Result<Self> {
         let tso = Mutex::new(Tso::new(ledger.load(Entry::TsoBound).await?));
         let safe_point = ledger.load(Entry::GcSafePoint).await?;
-        let txn_safe_point = ledger.load_number(TXN_SAFE_POINT).await?;
-        let holds = ledger.load_bytes(HOLDS).await?.unwrap_or_default();
+        let txn_safe_point = ledger.load_number(TXN_SAFE_POINT_RECORD).await?;
+        let holds = ledger.load_bytes(HOLDS_RECORD).await?.unwrap_or_default();
         let gc = Mutex::new(Gc { safe_point, txn_safe_point, holds: Holds::parse(&holds)? });
         Ok(PdService { inner: Arc::new(Inner { topology, ledger, tso, gc }), stop })
     }
@@ -165,7 +165,7 @@ impl<T: Topology, S: Storage> Inner<T, S> {
             Ok(_) => too_late = gc.safe_points().txn(),
         }
         if holds != gc.holds {
-            let saved = self.ledger.save_bytes(HOLDS, holds.to_bytes()).await;
+            let saved = self.ledger.save_bytes(HOLDS_RECORD, holds.to_bytes()).await;
             saved.map_err(|e| unavailable(&e))?;
             gc.holds = holds;
         }
@@ -300,7 +300,7 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         let next = checked.and_then(|()| gc.safe_points().next_txn(&request, &holds));
         if let Ok(next) = &next {
             let bytes = next.new_txn_safe_point.to_be_bytes().to_vec();
-            let saved = self.inner.ledger.save_bytes(TXN_SAFE_POINT, bytes).await;
+            let saved = self.inner.ledger.save_bytes(TXN_SAFE_POINT_RECORD, bytes).await;
             saved.map_err(|e| unavailable(&e))?;
             gc.txn_safe_point = next.new_txn_safe_point;
         }

@@ -17,7 +17,7 @@
 //! # Invariants
 //!
 //! - Every timestamp of an answer is larger than all timestamps of earlier answers.
-//! - `physical < bound` in every answer, and the bound was durable before the answer.
+//! - `physical_ms < durable_bound_ms` in every answer, and the bound was durable before the answer.
 //! - `logical < 2^18`. If a millisecond has no timestamps left, physical advances by one, even
 //!   ahead of the clock.
 //!
@@ -27,7 +27,7 @@
 use proto::pdpb::Timestamp;
 
 /// The number of timestamps per millisecond.
-const LOGICAL_LIMIT: u32 = 1 << 18;
+const TIMESTAMPS_PER_MS: u32 = 1 << 18;
 
 /// The distance of the durable bound from the current time, in milliseconds. The bound is saved
 /// once per such interval. After a restart, the timestamps are at most this far ahead of the clock.
@@ -35,19 +35,19 @@ pub const WINDOW_MS: u64 = 3000;
 
 /// The maximum elapsed time that is counted between two requests, in milliseconds. A longer pause
 /// may be a correction of the clock.
-const PASSED_MS: u64 = 2000;
+const MAX_ELAPSED_MS: u64 = 2000;
 
 /// The source of timestamps. The module's documentation explains it.
 #[derive(Debug, Clone)]
 pub struct Tso {
     /// The physical part of the last allocated timestamp.
-    physical: u64,
+    physical_ms: u64,
     /// The logical part of the last allocated timestamp.
     logical: u32,
     /// The durable bound: no timestamp with this physical part or a larger one was allocated.
-    bound: u64,
+    durable_bound_ms: u64,
     /// The clock at the last answer, or 0 if there was none.
-    clock: u64,
+    last_clock_ms: u64,
 }
 
 /// The result of a request for timestamps.
@@ -66,30 +66,31 @@ impl Tso {
     /// Creates a source that continues above all timestamps allocated under `bound`, the durable
     /// bound in milliseconds. Pass 0 if there is none.
     pub fn new(bound: u64) -> Self {
-        Tso { physical: bound, logical: 0, bound, clock: 0 }
+        Tso { physical_ms: bound, logical: 0, durable_bound_ms: bound, last_clock_ms: 0 }
     }
 
     /// Allocates `count` timestamps at the time `now`, in Unix milliseconds.
     pub fn next(&mut self, now: u64, count: u32) -> Answer {
-        if !(1..LOGICAL_LIMIT).contains(&count) {
+        if !(1..TIMESTAMPS_PER_MS).contains(&count) {
             return Answer::Refuse;
         }
-        let passed = if self.clock == 0 { 0 } else { now.saturating_sub(self.clock) };
-        let time = now.max(self.physical + passed.min(PASSED_MS) / 2);
-        let (physical, logical) = if time > self.physical {
+        let passed =
+            if self.last_clock_ms == 0 { 0 } else { now.saturating_sub(self.last_clock_ms) };
+        let time = now.max(self.physical_ms + passed.min(MAX_ELAPSED_MS) / 2);
+        let (physical, logical) = if time > self.physical_ms {
             (time, count)
-        } else if self.logical + count < LOGICAL_LIMIT {
-            (self.physical, self.logical + count)
+        } else if self.logical + count < TIMESTAMPS_PER_MS {
+            (self.physical_ms, self.logical + count)
         } else {
             // The millisecond has too few timestamps left.
-            (self.physical + 1, count)
+            (self.physical_ms + 1, count)
         };
-        if physical >= self.bound {
+        if physical >= self.durable_bound_ms {
             return Answer::SaveFirst(physical + WINDOW_MS);
         }
-        (self.physical, self.logical) = (physical, logical);
+        (self.physical_ms, self.logical) = (physical, logical);
         // Half of an odd millisecond is not lost: it counts in the next call.
-        self.clock = now - passed % 2;
+        self.last_clock_ms = now - passed % 2;
         Answer::Send(Timestamp {
             physical: physical.cast_signed(),
             logical: logical.into(),
@@ -101,25 +102,25 @@ impl Tso {
     /// another source allocated it, because this source was restored from an older copy. Never goes
     /// back.
     pub fn skip(&mut self, timestamp: u64) {
-        let limit = u64::from(LOGICAL_LIMIT);
-        let logical = u32::try_from(timestamp % limit).unwrap_or(LOGICAL_LIMIT - 1);
-        (self.physical, self.logical) =
-            (self.physical, self.logical).max((timestamp / limit, logical));
+        let limit = u64::from(TIMESTAMPS_PER_MS);
+        let logical = u32::try_from(timestamp % limit).unwrap_or(TIMESTAMPS_PER_MS - 1);
+        (self.physical_ms, self.logical) =
+            (self.physical_ms, self.logical).max((timestamp / limit, logical));
     }
 
     /// Returns true if `timestamp` (physical and logical in one number) cannot have been allocated,
     /// because it is above both the durable bound and `now`.
     pub fn is_from_the_future(&self, timestamp: u64, now: u64) -> bool {
-        timestamp / u64::from(LOGICAL_LIMIT) > self.bound.max(now)
+        timestamp / u64::from(TIMESTAMPS_PER_MS) > self.durable_bound_ms.max(now)
     }
 
     /// Returns the milliseconds by which the clock was set back since the last answer, or 0.
     pub fn set_back(&self, now: u64) -> u64 {
-        self.clock.saturating_sub(now)
+        self.last_clock_ms.saturating_sub(now)
     }
 
     /// Reports that `bound` is durable now.
     pub fn saved(&mut self, bound: u64) {
-        self.bound = self.bound.max(bound);
+        self.durable_bound_ms = self.durable_bound_ms.max(bound);
     }
 }

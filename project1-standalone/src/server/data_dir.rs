@@ -37,9 +37,9 @@ use crate::engine::{database_exists, replace_file};
 use crate::{Error, Result};
 
 /// The file that a complete first start writes.
-const FORMAT: &str = "format";
+const FORMAT_FILE: &str = "format";
 
-const LOCK: &str = "lock";
+const LOCK_FILE: &str = "lock";
 
 /// The files and the format that a program expects in its data directory.
 #[derive(Debug)]
@@ -81,10 +81,10 @@ impl DataDir {
         }
         fs::create_dir_all(path).map_err(|e| unusable(path, &e))?;
         let lock = lock(path)?;
-        let format = match fs::read(path.join(FORMAT)) {
+        let format = match fs::read(path.join(FORMAT_FILE)) {
             Ok(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
             Err(e) if e.kind() == io::ErrorKind::NotFound => None,
-            Err(e) => return Err(unusable(&path.join(FORMAT), &e)),
+            Err(e) => return Err(unusable(&path.join(FORMAT_FILE), &e)),
         };
         let format = format.map_or(Ok(0), |text| check_format(path, layout, &text))?;
         let dir = DataDir { path: path.to_owned(), layout, format, _lock: lock };
@@ -135,7 +135,7 @@ impl DataDir {
             return Ok(());
         }
         let line = format!("{} format {format}\n", self.layout.holds);
-        let file = self.path.join(FORMAT);
+        let file = self.path.join(FORMAT_FILE);
         replace_file(&file, line.as_bytes()).map_err(|e| unusable(&file, &e))?;
         self.format = format;
         Ok(())
@@ -153,7 +153,7 @@ fn unusable(path: &Path, error: &io::Error) -> Error {
 }
 
 fn lock(path: &Path) -> Result<Option<File>> {
-    let name = path.join(LOCK);
+    let name = path.join(LOCK_FILE);
     let file = File::options().write(true).create(true).truncate(false).open(&name);
     let file = file.map_err(|e| unusable(&name, &e))?;
     match file.try_lock() {
@@ -170,7 +170,7 @@ fn lock(path: &Path) -> Result<Option<File>> {
 fn check_format(path: &Path, layout: &Layout, text: &str) -> Result<u32> {
     let line = text.trim_end().split_once(" format ");
     let Some((holds, Ok(found @ 1..))) = line.map(|(holds, n)| (holds, n.parse::<u32>())) else {
-        let file = path.join(FORMAT).display().to_string();
+        let file = path.join(FORMAT_FILE).display().to_string();
         let what = format!("it has no line such as \"{} format 1\"", layout.holds);
         return Err(Error::Corrupt { file, what });
     };
@@ -250,7 +250,7 @@ mod tests {
     #[test]
     fn formats_that_this_program_does_not_read_are_refused_by_name() {
         let dir = complete();
-        let path = dir.path().join(FORMAT);
+        let path = dir.path().join(FORMAT_FILE);
         assert_eq!(fs::read_to_string(&path).expect("it is text"), "toys format 2\n");
         for (line, expected) in [
             (

@@ -75,8 +75,8 @@ impl<S: Storage> GroupCommit<S> {
             inner: inner.clone(),
             runtime: Handle::current(),
             incoming,
-            ahead: None,
-            closed: Vec::new(),
+            first_of_next_group: None,
+            close_waiters: Vec::new(),
         };
         thread::Builder::new()
             .name("writer".into())
@@ -122,9 +122,9 @@ struct Writer<S> {
     runtime: Handle,
     incoming: mpsc::Receiver<Message>,
     /// A write from the queue that did not fit into the last group.
-    ahead: Option<Write>,
+    first_of_next_group: Option<Write>,
     /// The callers of [`GroupCommit::close`], which wait for the end of this thread.
-    closed: Vec<oneshot::Sender<()>>,
+    close_waiters: Vec<oneshot::Sender<()>>,
 }
 
 impl<S: Storage> Writer<S> {
@@ -133,7 +133,7 @@ impl<S: Storage> Writer<S> {
             let group = self.group(first);
             self.commit(group);
         }
-        let Writer { inner, closed, .. } = self;
+        let Writer { inner, close_waiters: closed, .. } = self;
         // Drop the storage first: the callers of `close` may want to open the same files.
         drop(inner);
         for done in closed {
@@ -144,7 +144,7 @@ impl<S: Storage> Writer<S> {
     /// Returns the next write. If `wait` is true, waits for one, and returns `None` only if there
     /// will never be another. Otherwise returns `None` if there is none now.
     fn next(&mut self, wait: bool) -> Option<Write> {
-        if let Some(write) = self.ahead.take() {
+        if let Some(write) = self.first_of_next_group.take() {
             return Some(write);
         }
         loop {
@@ -154,7 +154,7 @@ impl<S: Storage> Writer<S> {
                 Message::Write(write) => return Some(write),
                 Message::Close(done) => {
                     self.incoming.close();
-                    self.closed.push(done);
+                    self.close_waiters.push(done);
                 }
             }
         }
@@ -168,7 +168,7 @@ impl<S: Storage> Writer<S> {
             let Some(write) = self.next(false) else { break };
             bytes += size(&write.batch);
             if bytes > GROUP_BYTES || write.context != group[0].context {
-                self.ahead = Some(write);
+                self.first_of_next_group = Some(write);
                 break;
             }
             group.push(write);

@@ -17,7 +17,8 @@ const MAX_QUEUED_LINES: usize = 1024;
 const LINE_WRITE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The targets that a filter may name without a level.
-const TARGETS: &str = "standalone raftcore raftkv replica multiraft txn tinykv h2 tonic tower";
+const KNOWN_TARGETS: &str =
+    "standalone raftcore raftkv replica multiraft txn tinykv h2 tonic tower";
 
 /// Parses a filter such as `info` or `txn=debug`. Without a general level, warnings are logged.
 ///
@@ -26,7 +27,8 @@ const TARGETS: &str = "standalone raftcore raftkv replica multiraft txn tinykv h
 pub fn log_filter(text: &str) -> Result<Targets, String> {
     // `Targets` takes any other word for a module, and would then log nothing.
     let is_known = |part: &str| {
-        let is_target = part.contains(['=', ':']) || TARGETS.split(' ').any(|name| name == part);
+        let is_target =
+            part.contains(['=', ':']) || KNOWN_TARGETS.split(' ').any(|name| name == part);
         is_target || part.parse::<LevelFilter>().is_ok()
     };
     let targets = text.parse::<Targets>().ok().filter(|_| text.split(',').all(is_known));

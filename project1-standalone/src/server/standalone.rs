@@ -18,11 +18,11 @@ use crate::raw::RawApi;
 use crate::{Error, Result, StandaloneStorage};
 
 /// The database file in the data directory.
-const DATABASE: &str = "kv.redb";
+const DATABASE_FILE: &str = "kv.redb";
 
 /// The data directory of a server without a cluster. Project 4's server without a cluster uses the
 /// same layout.
-const LAYOUT: Layout = Layout { holds: "standalone", format: 1, files: &[DATABASE] };
+const LAYOUT: Layout = Layout { holds: "standalone", format: 1, files: &[DATABASE_FILE] };
 
 /// The options of a [`Standalone`] server.
 #[derive(Debug, Clone)]
@@ -45,7 +45,7 @@ pub fn open(dir: Option<&Path>, cache_bytes: usize) -> Result<(Option<DataDir>, 
     let options = Options { cache_bytes, ..Options::default() };
     let Some(dir) = dir else { return Ok((None, Engine::in_memory(&options)?)) };
     let mut data = DataDir::open(dir, &LAYOUT)?;
-    let engine = Engine::open(dir, DATABASE, &options)?;
+    let engine = Engine::open(dir, DATABASE_FILE, &options)?;
     data.complete()?;
     Ok((Some(data), engine))
 }

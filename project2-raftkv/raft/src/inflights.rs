@@ -18,17 +18,17 @@ pub(crate) struct Inflights {
     /// The last index and the size in bytes of each append.
     appends: VecDeque<(Index, ByteCount)>,
     bytes: u64,
-    window: usize,
+    max_appends: usize,
     max_bytes: u64,
 }
 
 impl Inflights {
     pub(crate) fn new(window: usize, max_bytes: u64) -> Self {
-        Inflights { appends: VecDeque::new(), bytes: 0, window, max_bytes }
+        Inflights { appends: VecDeque::new(), bytes: 0, max_appends: window, max_bytes }
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        self.appends.len() >= self.window
+        self.appends.len() >= self.max_appends
             || (self.bytes >= self.max_bytes && !self.appends.is_empty())
     }
 
@@ -61,6 +61,6 @@ impl Inflights {
     }
 
     pub(crate) fn window(&self) -> usize {
-        self.window
+        self.max_appends
     }
 }

@@ -24,7 +24,7 @@ use crate::{Index, Term};
 #[derive(Debug)]
 struct Write {
     /// A lower bound for the index of its first entry.
-    first: u64,
+    min_first_index: u64,
     /// The index and the term of its last entry.
     last: (Index, Term),
 }
@@ -36,7 +36,7 @@ pub(crate) struct Writes(VecDeque<Write>);
 impl Writes {
     /// Adds a write of the entries from `first` to `last`, which is an index and a term.
     pub(crate) fn begin(&mut self, first: u64, last: (Index, Term)) {
-        self.0.push_back(Write { first, last });
+        self.0.push_back(Write { min_first_index: first, last });
     }
 
     /// Removes the write that ends with `last` and all writes before it, because they are durable.
@@ -46,6 +46,6 @@ impl Writes {
         if let Some(place) = self.0.iter().position(|write| write.last == last) {
             self.0.drain(..=place);
         }
-        self.0.iter().all(|later| later.first > last.0)
+        self.0.iter().all(|later| later.min_first_index > last.0)
     }
 }

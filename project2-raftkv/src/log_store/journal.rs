@@ -46,7 +46,7 @@ type JournalEpoch = u64;
 
 /// `len u32 | crc32 u32 | epoch u64`, followed by `len` bytes of operations. The checksum covers
 /// everything after it.
-const HEADER_BYTES: usize = 16;
+const RECORD_HEADER_BYTES: usize = 16;
 
 /// The unit that a disk writes as a whole, in bytes.
 const SECTOR_BYTES: usize = 512;
@@ -56,7 +56,7 @@ const SECTOR_BYTES: usize = 512;
 const PREALLOCATION_WRITE_BYTES: usize = 16 << 10;
 
 /// `crc32 u32 | epoch u64 | synced u64`. The checksum covers everything after it.
-const MARK_BYTES: usize = 20;
+const SYNC_MARK_BYTES: usize = 20;
 
 /// The current epoch, as named in the table.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -80,7 +80,7 @@ pub struct Journal {
     /// The offset of the next record.
     pub end: usize,
     /// The error of a failed sync. A later sync could succeed without the earlier records.
-    failure: Option<String>,
+    sync_error: Option<String>,
 }
 
 impl Journal {
@@ -89,7 +89,7 @@ impl Journal {
     /// # Errors
     /// Any error of the disk.
     pub fn create(file: impl StorageBackend, len: usize) -> io::Result<Self> {
-        let journal = Journal { file: Box::new(file), len, epoch: 0, end: 0, failure: None };
+        let journal = Journal { file: Box::new(file), len, epoch: 0, end: 0, sync_error: None };
         journal.file.set_len(journal.file_len())?;
         // Write real zeros, so that a later sync never waits for the file system to allocate space.
         let whole = len + 2 * SECTOR_BYTES;
@@ -110,7 +110,7 @@ impl Journal {
     /// belongs to another table.
     pub fn open(file: impl StorageBackend, len: usize, epoch: Epoch) -> Result<(Self, LogBatch)> {
         let journal =
-            Journal { file: Box::new(file), len, epoch: epoch.number, end: 0, failure: None };
+            Journal { file: Box::new(file), len, epoch: epoch.number, end: 0, sync_error: None };
         let failed = failed("read the log's journal");
         let (found, whole) = (journal.file.len().map_err(&failed)?, journal.file_len());
         let least = if epoch.marked { whole } else { len as u64 };
@@ -146,13 +146,13 @@ impl Journal {
 
     /// Encodes a record of the current epoch.
     pub fn record(&self, batch: &LogBatch) -> Vec<u8> {
-        let mut bytes = vec![0; HEADER_BYTES];
+        let mut bytes = vec![0; RECORD_HEADER_BYTES];
         for op in &batch.ops {
             push(&mut bytes, op);
         }
-        let len = u32::try_from(bytes.len() - HEADER_BYTES).unwrap_or(u32::MAX);
+        let len = u32::try_from(bytes.len() - RECORD_HEADER_BYTES).unwrap_or(u32::MAX);
         bytes[..4].copy_from_slice(&len.to_be_bytes());
-        bytes[8..HEADER_BYTES].copy_from_slice(&self.epoch.to_be_bytes());
+        bytes[8..RECORD_HEADER_BYTES].copy_from_slice(&self.epoch.to_be_bytes());
         let crc = crc32fast::hash(&bytes[8..]);
         bytes[4..8].copy_from_slice(&crc.to_be_bytes());
         bytes
@@ -183,14 +183,14 @@ impl Journal {
     }
 
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        match &self.failure {
+        match &self.sync_error {
             Some(failure) => Err(io::Error::other(failure.clone())),
             None => self.file.write(offset, bytes),
         }
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        self.file.sync_data().inspect_err(|error| self.failure = Some(error.to_string()))
+        self.file.sync_data().inspect_err(|error| self.sync_error = Some(error.to_string()))
     }
 
     /// Starts the next epoch. The table must already name it.
@@ -204,7 +204,7 @@ impl Journal {
     }
 
     fn mark(&self, epoch: u64, synced: usize) -> io::Result<()> {
-        let mut mark = [0; MARK_BYTES];
+        let mut mark = [0; SYNC_MARK_BYTES];
         mark[4..12].copy_from_slice(&epoch.to_be_bytes());
         mark[12..].copy_from_slice(&(synced as u64).to_be_bytes());
         let crc = crc32fast::hash(&mark[4..]);
@@ -215,7 +215,7 @@ impl Journal {
     /// Reads the mark at the position for `epoch`. Returns the epoch in the mark and the number of
     /// durable bytes, or `None` if the mark is invalid.
     fn read_mark(&self, epoch: u64) -> Result<Option<(JournalEpoch, ByteCount)>> {
-        let mut mark = [0; MARK_BYTES];
+        let mut mark = [0; SYNC_MARK_BYTES];
         let read = self.file.read(self.mark_offset(epoch), &mut mark);
         read.map_err(failed("read the log's journal"))?;
         let number = |at: usize| u64::from_be_bytes(std::array::from_fn(|byte| mark[at + byte]));
@@ -244,7 +244,7 @@ impl Journal {
     /// Splits off the content of the next record. Returns `None` if there is no complete record of
     /// this epoch.
     fn next<'b>(&self, bytes: &'b [u8]) -> Option<(&'b [u8], &'b [u8])> {
-        let (header, rest) = bytes.split_first_chunk::<HEADER_BYTES>()?;
+        let (header, rest) = bytes.split_first_chunk::<RECORD_HEADER_BYTES>()?;
         let word = |at: usize| {
             u32::from_be_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]])
         };

@@ -14,7 +14,7 @@ use super::{LogOp, fitting};
 #[derive(Debug, Default, Clone)]
 struct Changes {
     /// True if the old log and its state are removed first.
-    clear: bool,
+    clears_log: bool,
     /// The new end of the log. Its first entry replaces all old ones from its index on.
     entries: Vec<Entry>,
     state: Option<RaftLocalState>,
@@ -59,7 +59,8 @@ impl Recent {
                     *compact = Some(compact.map_or(*index, |before| before.max(*index)));
                 }
                 LogOp::Clear { region } => {
-                    self.regions.insert(*region, Changes { clear: true, ..Changes::default() });
+                    self.regions
+                        .insert(*region, Changes { clears_log: true, ..Changes::default() });
                 }
             }
         }
@@ -67,7 +68,7 @@ impl Recent {
 
     /// Returns true if the changes allow the table to remove entries.
     pub(super) fn has_removals(&self) -> bool {
-        self.regions.values().any(|changes| changes.clear || changes.compact_index.is_some())
+        self.regions.values().any(|changes| changes.clears_log || changes.compact_index.is_some())
     }
 
     /// Returns the operations that have the same effect on the table. All [`LogOp::Compact`] are at
@@ -75,7 +76,7 @@ impl Recent {
     pub(super) fn ops(&self) -> Vec<LogOp> {
         let (mut changes, mut compacts) = (Vec::new(), Vec::new());
         for (&region, merged) in &self.regions {
-            if merged.clear {
+            if merged.clears_log {
                 changes.push(LogOp::Clear { region });
             }
             if !merged.entries.is_empty() {
@@ -92,7 +93,7 @@ impl Recent {
     /// state is `None` if it was removed.
     pub(super) fn state(&self, region: u64) -> (bool, Option<RaftLocalState>) {
         let Some(changes) = self.regions.get(&region) else { return (false, None) };
-        (changes.clear || changes.state.is_some(), changes.state)
+        (changes.clears_log || changes.state.is_some(), changes.state)
     }
 
     /// Returns those of the entries `low..high` that are here, limited to `max_size` bytes, but at
@@ -105,7 +106,7 @@ impl Recent {
         let known = &known[at(from)..at(high)];
         Found {
             from,
-            cleared: changes.is_some_and(|changes| changes.clear),
+            cleared: changes.is_some_and(|changes| changes.clears_log),
             entries: known[..fitting(known, max_size)].to_vec(),
         }
     }

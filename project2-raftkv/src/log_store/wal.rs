@@ -49,7 +49,7 @@ use crate::{Result, keys};
 
 /// The size of the records at which even a longer journal is folded, in bytes. It limits the memory
 /// for [`Recent`], and the time for which a fold delays commits.
-const FOLD_BYTES: usize = 4 << 20;
+const MAX_UNFOLDED_BYTES: usize = 4 << 20;
 
 /// The same limit as a number of entries. With small entries, their number decides the time.
 const MAX_ENTRIES_BEFORE_FOLD: usize = 4 << 10;
@@ -124,7 +124,7 @@ impl LogStore for WalLog {
         }
         let mut journal = lock(&self.journal);
         let mut record = journal.record(batch);
-        let long = journal.end >= FOLD_BYTES
+        let long = journal.end >= MAX_UNFOLDED_BYTES
             || lock(&self.recent).added_entries >= MAX_ENTRIES_BEFORE_FOLD;
         if long || journal.end + record.len() > journal.len {
             self.fold(&mut journal)?;

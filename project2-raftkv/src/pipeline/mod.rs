@@ -75,18 +75,18 @@ struct Writing<J> {
     /// The Readys that it makes durable.
     readys: Vec<ReadyId>,
     /// Jobs that must wait for this write, or must not overtake such a job.
-    jobs: Vec<J>,
+    waiting_jobs: Vec<J>,
 }
 
 /// The log writes in progress, the oldest first.
 pub struct LogWrites<J> {
-    open: VecDeque<Writing<J>>,
+    in_progress: VecDeque<Writing<J>>,
     last_id: u64,
 }
 
 impl<J> Default for LogWrites<J> {
     fn default() -> Self {
-        LogWrites { open: VecDeque::new(), last_id: 0 }
+        LogWrites { in_progress: VecDeque::new(), last_id: 0 }
     }
 }
 
@@ -122,7 +122,7 @@ impl<O, J, E: From<LogWrite> + From<KvWrite> + From<J>> Pipeline<'_, O, J, E> {
         }
         self.writing.last_id += 1;
         let id = self.writing.last_id;
-        self.writing.open.push_back(Writing { id, readys, jobs: Vec::new() });
+        self.writing.in_progress.push_back(Writing { id, readys, waiting_jobs: Vec::new() });
         self.outbox.push(LogWrite { id, batch }.into());
     }
 
@@ -130,10 +130,10 @@ impl<O, J, E: From<LogWrite> + From<KvWrite> + From<J>> Pipeline<'_, O, J, E> {
     /// Readys that are durable now.
     pub fn log_written(&mut self, id: u64) -> Vec<ReadyId> {
         let mut durable = Vec::new();
-        let done = self.writing.open.partition_point(|write| write.id <= id);
-        for write in self.writing.open.drain(..done) {
+        let done = self.writing.in_progress.partition_point(|write| write.id <= id);
+        for write in self.writing.in_progress.drain(..done) {
             durable.extend(write.readys);
-            self.outbox.extend(write.jobs.into_iter().map(E::from));
+            self.outbox.extend(write.waiting_jobs.into_iter().map(E::from));
         }
         durable
     }
@@ -177,16 +177,16 @@ impl<O, J, E: From<LogWrite> + From<KvWrite> + From<J>> Pipeline<'_, O, J, E> {
     /// Starts jobs, but never before older jobs that still wait for the log. Otherwise, removing a
     /// destroyed peer's data could also remove the data of its successor.
     pub fn start(&mut self, jobs: Vec<J>) {
-        match self.writing.open.iter_mut().rfind(|write| !write.jobs.is_empty()) {
-            Some(waiting) => waiting.jobs.extend(jobs),
+        match self.writing.in_progress.iter_mut().rfind(|write| !write.waiting_jobs.is_empty()) {
+            Some(waiting) => waiting.waiting_jobs.extend(jobs),
             None => self.outbox.extend(jobs.into_iter().map(E::from)),
         }
     }
 
     /// Starts jobs when all log writes that were requested so far are complete.
     pub fn start_after_log(&mut self, jobs: Vec<J>) {
-        match self.writing.open.back_mut() {
-            Some(last) => last.jobs.extend(jobs),
+        match self.writing.in_progress.back_mut() {
+            Some(last) => last.waiting_jobs.extend(jobs),
             None => self.start(jobs),
         }
     }

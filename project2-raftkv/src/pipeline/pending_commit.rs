@@ -38,7 +38,7 @@ pub struct PendingCommit<O, J> {
     /// True if the commit must not be postponed, for example because a reader waits for it.
     pub needed: bool,
     /// The lives of the peers that have a writer without an answer in `applied`.
-    unanswered: BTreeSet<u64>,
+    unanswered_lives: BTreeSet<u64>,
     /// The facts that decide whether a server postpones the commit.
     pub(super) batching: CommitBatching,
 }
@@ -52,7 +52,7 @@ impl<O, J> Default for PendingCommit<O, J> {
             upto: 0,
             synced: false,
             needed: false,
-            unanswered: BTreeSet::new(),
+            unanswered_lives: BTreeSet::new(),
             batching: CommitBatching::default(),
         }
     }
@@ -67,13 +67,13 @@ impl<O, J> PendingCommit<O, J> {
         life: u64,
         mut result: ApplyResult<O>,
     ) -> Answers {
-        let waits = |commit: &Self| commit.unanswered.contains(&life);
+        let waits = |commit: &Self| commit.unanswered_lives.contains(&life);
         let earlier_waits = waits(self) || committing.is_some_and(waits);
         let mut answers = Vec::new();
         if result.outcomes.is_empty() && !earlier_waits {
             answers = mem::take(&mut result.entries);
         } else {
-            self.unanswered.insert(life);
+            self.unanswered_lives.insert(life);
         }
         self.applied.push((result.region, life, result));
         answers
@@ -82,7 +82,7 @@ impl<O, J> PendingCommit<O, J> {
     /// Returns the answers that waited only for the commit before this one, with their region and
     /// life. Call this when that commit is complete and its writers are answered.
     pub fn release(&mut self) -> Vec<(RegionId, Life, Answers)> {
-        self.unanswered.clear();
+        self.unanswered_lives.clear();
         let mut released = Vec::new();
         for (region, life, result) in mem::take(&mut self.applied) {
             let answers = self.add(None, life, result);
@@ -101,7 +101,7 @@ impl<O, J> PendingCommit<O, J> {
 
     /// Returns true if any work would be delayed if the commit were postponed.
     pub(super) fn is_urgent(&self) -> bool {
-        self.needed || self.synced || !self.unanswered.is_empty() || !self.jobs.is_empty()
+        self.needed || self.synced || !self.unanswered_lives.is_empty() || !self.jobs.is_empty()
     }
 }
 

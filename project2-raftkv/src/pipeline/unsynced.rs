@@ -10,13 +10,13 @@ use crate::peer::Micros;
 
 /// The amount of committed data that is not synced yet.
 pub struct Unsynced {
-    every: Micros,
+    sync_interval: Micros,
     max_bytes: u64,
     /// The offset of this store's sync times within the interval.
-    phase: Micros,
+    sync_offset: Micros,
     bytes: u64,
     /// The time of the first unsynced write. Valid only if `bytes` is above 0.
-    since: Micros,
+    first_write_time: Micros,
 }
 
 impl Unsynced {
@@ -26,13 +26,19 @@ impl Unsynced {
         // Multiples of the golden ratio are spread evenly, for any number of stores.
         let millionths = store_id % 1_000_000 * 618_034 % 1_000_000;
         let phase = every.saturating_mul(millionths) / 1_000_000;
-        Unsynced { every: every.max(1), max_bytes, phase, bytes: 0, since: 0 }
+        Unsynced {
+            sync_interval: every.max(1),
+            max_bytes,
+            sync_offset: phase,
+            bytes: 0,
+            first_write_time: 0,
+        }
     }
 
     /// Adds this many bytes. (Add at least 1 for a small write, which also changes a page or two.)
     pub fn add(&mut self, bytes: u64, now: Micros) {
         if self.is_empty() {
-            self.since = now;
+            self.first_write_time = now;
         }
         self.bytes += bytes;
     }
@@ -50,8 +56,9 @@ impl Unsynced {
     /// Returns true if a sync is due. Either this store's sync time has passed since the first
     /// unsynced write, or there is too much data.
     pub fn is_due(&self, now: Micros) -> bool {
-        let moment = |at: Micros| at.saturating_add(self.phase) / self.every;
-        !self.is_empty() && (moment(now) > moment(self.since) || self.bytes >= self.max_bytes)
+        let moment = |at: Micros| at.saturating_add(self.sync_offset) / self.sync_interval;
+        !self.is_empty()
+            && (moment(now) > moment(self.first_write_time) || self.bytes >= self.max_bytes)
     }
 }
 

@@ -24,7 +24,7 @@ const STUCK_TICKS: u64 = 100;
 #[derive(Debug, Default)]
 pub struct Watchdog {
     /// The id of the latest log write.
-    last_log_write: u64,
+    last_log_write_id: u64,
     /// For each file, the ticks since its last progress. `None` if no commit waits.
     log_wait_ticks: Option<u64>,
     data_wait_ticks: Option<u64>,
@@ -36,7 +36,7 @@ impl Watchdog {
         match action {
             Action::Send(_) => return !self.is_stuck(),
             Action::WriteLog(write) => {
-                self.last_log_write = write.id;
+                self.last_log_write_id = write.id;
                 self.log_wait_ticks.get_or_insert(0);
             }
             Action::WriteKv(_) => self.data_wait_ticks = Some(0),
@@ -47,7 +47,7 @@ impl Watchdog {
 
     /// Reports that all log writes up to `id` are complete.
     pub fn log_written(&mut self, id: u64) {
-        self.log_wait_ticks = (id < self.last_log_write).then_some(0);
+        self.log_wait_ticks = (id < self.last_log_write_id).then_some(0);
     }
 
     /// Reports that the commit of the data is complete.

@@ -21,14 +21,14 @@ use crate::region::not_leader;
 use crate::store::Request;
 
 /// The data that the store gets in one round, in bytes. The last input may exceed it.
-const ROUND_BYTES: usize = 256 << 10;
+const MAX_BYTES_PER_ROUND: usize = 256 << 10;
 
 /// The maximum size of the waiting inputs, in bytes. Beyond it, appends are dropped, and Raft
 /// repeats them. Other inputs push the oldest ones to the store, whose own limits then apply.
 const MAX_BACKLOG_BYTES: usize = 64 << 20;
 
 /// The approximate memory of an input without its data, in bytes.
-const INPUT_BYTES: usize = 512;
+const INPUT_OVERHEAD_BYTES: usize = 512;
 
 /// The inputs that the store cannot take now.
 #[derive(Debug, Clone, Copy)]
@@ -75,19 +75,21 @@ impl<W> Backlog<W> {
     /// Keeps an input that brings data. Returns any other input.
     pub(super) fn filter(&mut self, input: Input<W>) -> Option<Input<W>> {
         let Some(bytes) = data_bytes(&input) else { return Some(input) };
-        if append_id(&input).is_some() && self.bytes + bytes + INPUT_BYTES > MAX_BACKLOG_BYTES {
+        if append_id(&input).is_some()
+            && self.bytes + bytes + INPUT_OVERHEAD_BYTES > MAX_BACKLOG_BYTES
+        {
             return None;
         }
         // A leader that probes repeats its append for each answered heartbeat. The copies of a large
         // one would fill the backlog.
-        if bytes >= ROUND_BYTES / 4
+        if bytes >= MAX_BYTES_PER_ROUND / 4
             && let Some(id) = append_id(&input)
             && self.waiting.iter().any(|(_, other)| append_id(other) == Some(id))
         {
             return None;
         }
-        self.bytes += bytes + INPUT_BYTES;
-        self.waiting.push_back((bytes + INPUT_BYTES, input));
+        self.bytes += bytes + INPUT_OVERHEAD_BYTES;
+        self.waiting.push_back((bytes + INPUT_OVERHEAD_BYTES, input));
         None
     }
 
@@ -124,7 +126,7 @@ impl<W> Backlog<W> {
 
     /// Returns the size of the inputs that must wait for a later round than this one, in bytes.
     pub(super) fn beyond_round(&self) -> usize {
-        self.bytes.saturating_sub(ROUND_BYTES).min(MAX_BACKLOG_BYTES)
+        self.bytes.saturating_sub(MAX_BYTES_PER_ROUND).min(MAX_BACKLOG_BYTES)
     }
 
     /// Removes and returns the next input for the store, unless only `left` bytes are waiting.
@@ -178,7 +180,8 @@ mod tests {
     #[test]
     fn heartbeats_and_votes_pass_the_entries_that_wait() {
         let mut backlog = Backlog::new();
-        for (region, bytes) in [(1, ROUND_BYTES), (1, ROUND_BYTES), (2, 0), (3, 10)] {
+        for (region, bytes) in [(1, MAX_BYTES_PER_ROUND), (1, MAX_BYTES_PER_ROUND), (2, 0), (3, 10)]
+        {
             assert!(backlog.filter(message(MessageType::MsgAppend, region, bytes)).is_none());
         }
         for kind in [MessageType::MsgHeartbeat, MessageType::MsgRequestVote] {
@@ -206,7 +209,11 @@ mod tests {
     #[test]
     fn a_full_backlog_drops_an_append_and_makes_room_for_a_write() {
         let mut backlog = Backlog::new();
-        backlog.filter(message(MessageType::MsgAppend, 1, MAX_BACKLOG_BYTES - INPUT_BYTES));
+        backlog.filter(message(
+            MessageType::MsgAppend,
+            1,
+            MAX_BACKLOG_BYTES - INPUT_OVERHEAD_BYTES,
+        ));
         assert!(released(&mut backlog, Paused::All).is_empty());
         backlog.filter(message(MessageType::MsgAppend, 2, 0));
         assert!(released(&mut backlog, Paused::All).is_empty());

@@ -64,12 +64,12 @@ pub struct Executor<J, N: Neighbours> {
     log: Queue<LogWrite>,
     /// The id and the size in bytes of each unfinished log write.
     log_writes: VecDeque<(WriteId, ByteCount)>,
-    data: KvWriter,
-    region: Queue<Box<J>>,
+    kv_writer: KvWriter,
+    region_worker: Queue<Box<J>>,
     /// The number of unfinished jobs.
     unfinished_jobs: usize,
     /// The jobs that wait until the region worker has nothing else to do.
-    chores: VecDeque<Box<J>>,
+    idle_jobs: VecDeque<Box<J>>,
     watchdog: Watchdog,
     _shrinker: Shrinker,
 }
@@ -99,10 +99,10 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
             )?,
             log: Queue::new(log_writer(log, done.clone())?),
             log_writes: VecDeque::new(),
-            data: KvWriter::start(kv.clone(), done.clone(), took)?,
-            region: Queue::new(worker("region worker", REGION_QUEUE, done, run)?),
+            kv_writer: KvWriter::start(kv.clone(), done.clone(), took)?,
+            region_worker: Queue::new(worker("region worker", REGION_QUEUE, done, run)?),
             unfinished_jobs: 0,
-            chores: VecDeque::new(),
+            idle_jobs: VecDeque::new(),
             watchdog: Watchdog::default(),
             transport,
             kv,
@@ -126,7 +126,7 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
             }
             Action::WriteKv(write) => {
                 let only_writer = self.unfinished_jobs == 0 && !self.kv.is_shrinking();
-                let is_complete = self.data.write(write, idle && only_writer)?;
+                let is_complete = self.kv_writer.write(write, idle && only_writer)?;
                 if is_complete {
                     self.watchdog.kv_written();
                 }
@@ -135,7 +135,7 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
             Action::Answer(given) => answer(given, &self.kv)?,
             Action::Job(job) => {
                 self.unfinished_jobs += 1;
-                self.region.push(job)?;
+                self.region_worker.push(job)?;
             }
             Action::Stream(stream) => self.transport.stream(*stream),
         }
@@ -148,13 +148,13 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
     /// # Errors
     /// The worker has ended.
     pub fn add_chore(&mut self, job: Box<J>) -> Result<()> {
-        self.chores.push_back(job);
+        self.idle_jobs.push_back(job);
         self.start_chore()
     }
 
     fn start_chore(&mut self) -> Result<()> {
         if self.unfinished_jobs == 0
-            && let Some(job) = self.chores.pop_front()
+            && let Some(job) = self.idle_jobs.pop_front()
         {
             self.carry_out(Action::Job(job), false)?;
         }
@@ -189,7 +189,7 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
             }
             Done::Job(_) => {
                 self.unfinished_jobs -= 1;
-                self.region.refill()?;
+                self.region_worker.refill()?;
                 self.start_chore()
             }
             Done::Kv(_) => {

@@ -18,30 +18,30 @@ const MAX_MESSAGES_PER_FRAME: usize = 128;
 
 /// The maximum size of a frame with more than one message, in bytes. Appends have about this size,
 /// too (`max_size_per_msg`).
-const FRAME_BYTES: usize = 1 << 20;
+const MAX_FRAME_BYTES: usize = 1 << 20;
 
 /// The bytes that a message needs in its frame in addition to its content: a tag and a length.
 const FRAMING_BYTES: usize = 8;
 
 // The largest message is an append of one entry. Its other fields are a few numbers.
-const _: () = assert!(MAX_ENTRY_LEN + FRAME_BYTES <= MAX_REQUEST_LEN, "every message fits");
+const _: () = assert!(MAX_ENTRY_LEN + MAX_FRAME_BYTES <= MAX_REQUEST_LEN, "every message fits");
 
 /// The messages that wait to be sent to a store.
 pub(super) struct Frames {
     waiting: Receiver<RaftMessage>,
     /// A message that did not fit into the last frame, and its size.
-    held: Option<(RaftMessage, usize)>,
+    first_of_next_frame: Option<(RaftMessage, usize)>,
 }
 
 impl Frames {
     pub(super) fn new(waiting: Receiver<RaftMessage>) -> Self {
-        Frames { waiting, held: None }
+        Frames { waiting, first_of_next_frame: None }
     }
 
     /// Waits for the next frame. It has all messages that wait at that time, up to the limits.
     /// Returns `None` if there will be no more messages. Nothing is lost if the future is dropped.
     pub(super) async fn next(&mut self) -> Option<BatchRaftMessage> {
-        let (first, mut bytes) = match self.held.take() {
+        let (first, mut bytes) = match self.first_of_next_frame.take() {
             Some(held) => held,
             None => loop {
                 if let Some(fitting) = measured(self.waiting.recv().await?) {
@@ -55,8 +55,8 @@ impl Frames {
             && let Ok(next) = self.waiting.try_recv()
         {
             let Some((next, len)) = measured(next) else { continue };
-            if bytes + len > FRAME_BYTES {
-                self.held = Some((next, len));
+            if bytes + len > MAX_FRAME_BYTES {
+                self.first_of_next_frame = Some((next, len));
                 break;
             }
             bytes += len;
@@ -67,7 +67,7 @@ impl Frames {
 
     /// Drops all waiting messages. Returns false if there will be no more.
     pub(super) fn clear(&mut self) -> bool {
-        self.held = None;
+        self.first_of_next_frame = None;
         while self.waiting.try_recv().is_ok() {}
         !self.waiting.is_closed()
     }
@@ -122,7 +122,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_frame_is_cut_by_bytes() {
-        let half = FRAME_BYTES / 2;
+        let half = MAX_FRAME_BYTES / 2;
         let sizes = [10, half, half, 10, MAX_ENTRY_LEN, 10, 10];
         let messages = (1..).zip(sizes).map(|(region, bytes)| append(region, bytes)).collect();
         let (regions, largest) = packed(messages).await;

@@ -38,19 +38,19 @@ pub(super) enum Word {
     Drain(Callback<()>),
 }
 
-const STORE: &str = "raftkv-store";
-const DISK: &str = "raftkv-disk";
-const CLOCK: &str = "raftkv-clock";
+const STORE_METADATA_KEY: &str = "raftkv-store";
+const DISK_METADATA_KEY: &str = "raftkv-disk";
+const CLOCK_METADATA_KEY: &str = "raftkv-clock";
 
 /// The other members: their addresses, and the disks with which they are known.
 #[derive(Clone)]
 pub(super) struct Members {
     pub(super) addresses: Arc<BTreeMap<u64, String>>,
-    pub(super) me: u64,
-    pub(super) disk: u64,
+    pub(super) own_store_id: u64,
+    pub(super) own_disk_id: u64,
     pub(super) inputs: Inputs<Word>,
     /// The clock of the member that has connected last, and the moment at which it did.
-    pub(super) clock: Arc<Mutex<Option<(UnixSeconds, Instant)>>>,
+    pub(super) last_member_clock: Arc<Mutex<Option<(UnixSeconds, Instant)>>>,
 }
 
 impl Neighbours for Members {
@@ -62,24 +62,26 @@ impl Neighbours for Members {
     }
 
     fn introduce(&self, metadata: &mut MetadataMap) {
-        metadata.insert(STORE, self.me.into());
-        metadata.insert(DISK, self.disk.into());
-        metadata.insert(CLOCK, SystemClock.now().into());
+        metadata.insert(STORE_METADATA_KEY, self.own_store_id.into());
+        metadata.insert(DISK_METADATA_KEY, self.own_disk_id.into());
+        metadata.insert(CLOCK_METADATA_KEY, SystemClock.now().into());
     }
 
     async fn admit(&self, metadata: &MetadataMap) -> Result<u64, Status> {
-        let (Some(store), Some(disk)) = (number(metadata, STORE), number(metadata, DISK)) else {
+        let (Some(store), Some(disk)) =
+            (number(metadata, STORE_METADATA_KEY), number(metadata, DISK_METADATA_KEY))
+        else {
             return Err(Status::unauthenticated(
                 "the metadata lacks the sending store's id or disk id",
             ));
         };
-        check_receiver(metadata, self.me)?;
-        let clock = number(metadata, CLOCK).map(|clock| (clock, Instant::now()));
+        check_receiver(metadata, self.own_store_id)?;
+        let clock = number(metadata, CLOCK_METADATA_KEY).map(|clock| (clock, Instant::now()));
         let (callback, welcome) = callback();
         self.inputs.put(Input::Word(Word::Meet { store, disk, callback })).await;
         match welcome.await {
             Some(true) => {
-                *self.clock.lock().unwrap_or_else(PoisonError::into_inner) = clock;
+                *self.last_member_clock.lock().unwrap_or_else(PoisonError::into_inner) = clock;
                 Ok(store)
             }
             Some(false) => Err(Status::failed_precondition(format!(
@@ -99,7 +101,7 @@ impl Neighbours for Members {
     }
 
     fn confirmed_time(&self) -> UnixSeconds {
-        match *self.clock.lock().unwrap_or_else(PoisonError::into_inner) {
+        match *self.last_member_clock.lock().unwrap_or_else(PoisonError::into_inner) {
             Some((clock, at)) => clock.saturating_add(at.elapsed().as_secs()),
             None if self.addresses.len() == 1 => UnixSeconds::MAX,
             None => 0,
@@ -112,10 +114,10 @@ pub(super) struct Driver {
     pub(super) store: Store,
     pub(super) executor: Executor<RegionJob, Members>,
     /// All other members, and those of them that have accepted our disk.
-    pub(super) others: BTreeSet<u64>,
-    pub(super) accepted: BTreeSet<u64>,
+    pub(super) other_members: BTreeSet<u64>,
+    pub(super) accepting_members: BTreeSet<u64>,
     /// The last state that `log_replica` has logged.
-    pub(super) logged: [u64; 5],
+    pub(super) last_logged_state: [u64; 5],
     /// True after [`Word::Drain`], and its callback until that is completed.
     pub(super) is_draining: bool,
     pub(super) drained: Option<Callback<()>>,
@@ -127,11 +129,12 @@ impl Driver {
             Word::Meet { store, disk, callback } => self.store.meet(store, disk, callback),
             Word::Rejected(why) => return Err(Error::Config(why)),
             // A single member needs no other store to finish its requests.
-            Word::Drain(callback) if self.others.is_empty() => callback.complete(()),
+            Word::Drain(callback) if self.other_members.is_empty() => callback.complete(()),
             Word::Drain(callback) => (self.is_draining, self.drained) = (true, Some(callback)),
             Word::Accepted(store) => {
-                self.accepted.insert(store);
-                if !self.store.has_joined() && self.others.is_subset(&self.accepted) {
+                self.accepting_members.insert(store);
+                if !self.store.has_joined() && self.other_members.is_subset(&self.accepting_members)
+                {
                     tracing::info!("accepted by all members");
                     self.store.join();
                 }
@@ -146,7 +149,7 @@ impl Driver {
         let peer = self.store.peer();
         let (status, truncated) = (peer.status(), peer.node().storage().truncated().index);
         let state = [status.leader_id, status.term, truncated, peer.applied(), status.last_index];
-        if std::mem::replace(&mut self.logged, state) != state {
+        if std::mem::replace(&mut self.last_logged_state, state) != state {
             let [leader, term, truncated, applied, last] = state;
             tracing::debug!(target: "replica", leader, term, truncated, applied, last);
         }

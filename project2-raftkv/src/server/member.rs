@@ -120,10 +120,10 @@ impl Member {
         let addresses = Arc::new(config.peers.clone());
         let neighbours = Members {
             addresses: addresses.clone(),
-            me: config.id,
-            disk: store.disk(),
+            own_store_id: config.id,
+            own_disk_id: store.disk(),
             inputs: inputs.clone(),
-            clock: Arc::default(),
+            last_member_clock: Arc::default(),
         };
         let others: BTreeSet<u64> =
             config.peers.keys().copied().filter(|&id| id != config.id).collect();
@@ -137,9 +137,9 @@ impl Member {
         let driver = Driver {
             store,
             executor,
-            others,
-            accepted: BTreeSet::new(),
-            logged: [0; 5],
+            other_members: others,
+            accepting_members: BTreeSet::new(),
+            last_logged_state: [0; 5],
             is_draining: false,
             drained: None,
         };
@@ -149,7 +149,7 @@ impl Member {
         let topology = PeerTopology {
             cluster_id: store::group_id(&config.peers.keys().copied().collect::<Vec<_>>()),
             addresses,
-            me: config.id,
+            own_store_id: config.id,
             views: watched,
         };
         let storage = RaftStorage::new(inputs.clone()).in_cluster(topology.cluster_id);

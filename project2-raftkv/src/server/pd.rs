@@ -63,7 +63,7 @@ pub(super) struct PeerTopology {
     pub(super) cluster_id: u64,
     /// The address of each store.
     pub(super) addresses: Arc<BTreeMap<u64, String>>,
-    pub(super) me: u64,
+    pub(super) own_store_id: u64,
     pub(super) views: watch::Receiver<Option<PeerView>>,
 }
 
@@ -99,7 +99,7 @@ impl Topology for PeerTopology {
         Arc::new(Cluster {
             id: self.cluster_id,
             members: self.addresses.keys().map(|&store| self.member(store)).collect(),
-            leader: self.member(leader.map_or(self.me, |peer| peer.store_id)),
+            leader: self.member(leader.map_or(self.own_store_id, |peer| peer.store_id)),
             stores: self.addresses.iter().map(store).collect(),
             regions: vec![Placed { region: first, leader }, Placed { region: tail, leader }],
         })
@@ -112,7 +112,7 @@ type Service = PdService<PeerTopology, RaftStorage<Inputs<Word>>>;
 #[derive(Clone)]
 pub(super) struct MemberPd {
     topology: PeerTopology,
-    leading: watch::Receiver<Option<Arc<Service>>>,
+    service_if_leader: watch::Receiver<Option<Arc<Service>>>,
 }
 
 impl MemberPd {
@@ -121,11 +121,11 @@ impl MemberPd {
     pub(super) fn new(topology: PeerTopology, inputs: Inputs<Word>, stop: Stop) -> Self {
         let (sender, leading) = watch::channel(None);
         tokio::spawn(task(follow(topology.clone(), inputs, stop, sender)));
-        MemberPd { topology, leading }
+        MemberPd { topology, service_if_leader: leading }
     }
 
     async fn service(&self) -> Result<Arc<Service>, Status> {
-        let mut leading = self.leading.clone();
+        let mut leading = self.service_if_leader.clone();
         let there =
             tokio::time::timeout(LEADER_WAIT_TIMEOUT, leading.wait_for(Option::is_some)).await;
         let service = there.ok().and_then(|found| found.ok()?.clone());

@@ -27,7 +27,7 @@ const MAX_QUEUED_SNAPSHOT_PARTS: usize = 64;
 pub struct StoreService<N: Neighbours> {
     neighbours: N,
     inputs: Inputs<N::Word>,
-    parts: Arc<Semaphore>,
+    snapshot_part_permits: Arc<Semaphore>,
     stop: Stop,
 }
 
@@ -42,14 +42,14 @@ pub fn number(metadata: &MetadataMap, name: &str) -> Option<u64> {
 }
 
 /// The name of the metadata with the id of the store that a call is meant for.
-pub(super) const RECEIVER: &str = "raftkv-receiver";
+pub(super) const RECEIVER_METADATA_KEY: &str = "raftkv-receiver";
 
 /// Refuses a call that is meant for a store other than `me`, which had this address before.
 ///
 /// # Errors
 /// `Unavailable`: the caller looks up the address again.
 pub fn check_receiver(metadata: &MetadataMap, me: u64) -> Result<(), Status> {
-    match number(metadata, RECEIVER).filter(|&wanted| wanted != me) {
+    match number(metadata, RECEIVER_METADATA_KEY).filter(|&wanted| wanted != me) {
         Some(wanted) => {
             Err(Status::unavailable(format!("the address of store {wanted} belongs to store {me}")))
         }
@@ -63,7 +63,7 @@ impl<N: Neighbours> StoreService<N> {
         StoreService {
             neighbours,
             inputs,
-            parts: Arc::new(Semaphore::new(MAX_QUEUED_SNAPSHOT_PARTS)),
+            snapshot_part_permits: Arc::new(Semaphore::new(MAX_QUEUED_SNAPSHOT_PARTS)),
             stop,
         }
     }
@@ -134,7 +134,8 @@ impl<N: Neighbours> Tikv for StoreService<N> {
                 announced = Some(message).filter(|message| sent_by(from, message));
             } else if let Some(message) = &announced {
                 let closed = |_| Status::unavailable("the store is going down");
-                let room = self.parts.clone().acquire_owned().await.map_err(closed)?;
+                let room =
+                    self.snapshot_part_permits.clone().acquire_owned().await.map_err(closed)?;
                 let part = Input::Part(Box::new(message.clone()), chunk.data, room);
                 self.inputs.put(part).await;
             }

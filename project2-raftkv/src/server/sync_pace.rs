@@ -25,29 +25,31 @@ const MIN_WRITES_PER_SYNC: u64 = 256;
 /// Counts unsynced writes. The loop and the kv writer use it in turns, never at the same time.
 pub(super) struct SyncPace {
     unsynced_writes: AtomicU64,
-    limit: AtomicU64,
+    max_unsynced_writes: AtomicU64,
 }
 
 impl SyncPace {
     pub(super) fn new() -> Self {
-        SyncPace { unsynced_writes: 0.into(), limit: MIN_WRITES_PER_SYNC.into() }
+        SyncPace { unsynced_writes: 0.into(), max_unsynced_writes: MIN_WRITES_PER_SYNC.into() }
     }
 
     /// Counts the writes of a commit. Returns true if that commit should be synced.
     pub(super) fn add(&self, writes: u64) -> bool {
-        self.unsynced_writes.fetch_add(writes, Relaxed) + writes >= self.limit.load(Relaxed)
+        self.unsynced_writes.fetch_add(writes, Relaxed) + writes
+            >= self.max_unsynced_writes.load(Relaxed)
     }
 
     /// Adjusts the limit after a sync of a file with this size.
     pub(super) fn synced(&self, took: Duration, file_bytes: u64) {
         let target =
             if file_bytes <= SMALL_FILE_BYTES { SMALL_FILE_SYNC_TIME } else { TARGET_SYNC_TIME };
-        let (writes, limit) = (self.unsynced_writes.swap(0, Relaxed), self.limit.load(Relaxed));
+        let (writes, limit) =
+            (self.unsynced_writes.swap(0, Relaxed), self.max_unsynced_writes.load(Relaxed));
         let fitting = u128::from(writes) * target.as_micros() / took.as_micros().max(1);
         let fitting = u64::try_from(fitting).unwrap_or(u64::MAX).min(2 * writes);
         // A short sync never lowers the limit: it may only have had little to do.
         let least = if took > target { MIN_WRITES_PER_SYNC } else { limit };
-        self.limit.store(fitting.max(least), Relaxed);
+        self.max_unsynced_writes.store(fitting.max(least), Relaxed);
     }
 }
 
@@ -79,7 +81,7 @@ mod tests {
             let pace = SyncPace::new();
             pace.add(2_000);
             pace.synced(TARGET_SYNC_TIME * 2, file_bytes);
-            pace.limit.load(Relaxed)
+            pace.max_unsynced_writes.load(Relaxed)
         };
         assert_eq!(
             [SMALL_FILE_BYTES, SMALL_FILE_BYTES + 1].map(limit_after_a_slow_sync),

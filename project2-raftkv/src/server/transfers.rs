@@ -25,8 +25,8 @@ const REPETITION_WINDOW: Duration = Duration::from_secs(5);
 
 struct Transfer {
     /// The time that it has waited because it is a repetition.
-    pause: Duration,
-    ended: Option<Instant>,
+    repetition_delay: Duration,
+    ended_at: Option<Instant>,
     /// Shared by all transfers to the same store.
     turns: Arc<Semaphore>,
 }
@@ -44,30 +44,34 @@ impl Transfers {
         region: u64,
         now: Instant,
     ) -> Option<(Duration, Arc<Semaphore>)> {
-        self.0.retain(|_, old| old.ended.is_none_or(|ended| now - ended < REPETITION_WINDOW));
+        self.0.retain(|_, old| old.ended_at.is_none_or(|ended| now - ended < REPETITION_WINDOW));
         let pause = match self.0.get(&(to, region)) {
             None => Duration::ZERO,
-            Some(Transfer { ended: None, .. }) => return None,
-            Some(previous) => (previous.pause * 2).clamp(BACK_OFF.0, BACK_OFF.1),
+            Some(Transfer { ended_at: None, .. }) => return None,
+            Some(previous) => (previous.repetition_delay * 2).clamp(BACK_OFF.0, BACK_OFF.1),
         };
         let sibling = self.0.range((to, 0)..=(to, u64::MAX)).next();
         let turns = sibling.map_or_else(
             || Semaphore::new(MAX_SNAPSHOTS_PER_STORE).into(),
             |(_, s)| s.turns.clone(),
         );
-        self.0.insert((to, region), Transfer { pause, ended: None, turns: turns.clone() });
+        self.0.insert(
+            (to, region),
+            Transfer { repetition_delay: pause, ended_at: None, turns: turns.clone() },
+        );
         Some((pause, turns))
     }
 
     pub(super) fn end(&mut self, to: u64, region: u64, now: Instant) {
-        self.0.entry((to, region)).and_modify(|transfer| transfer.ended = Some(now));
+        self.0.entry((to, region)).and_modify(|transfer| transfer.ended_at = Some(now));
     }
 
     /// Returns the receiver of each running transfer, in ascending order. Transfers that have been
     /// repeated for a long time are left out, because they are not progress.
     pub(super) fn receivers(&self) -> Vec<u64> {
-        let is_progress =
-            |transfer: &Transfer| transfer.ended.is_none() && transfer.pause < BACK_OFF.1;
+        let is_progress = |transfer: &Transfer| {
+            transfer.ended_at.is_none() && transfer.repetition_delay < BACK_OFF.1
+        };
         self.0.iter().filter(|(_, transfer)| is_progress(transfer)).map(|(key, _)| key.0).collect()
     }
 }

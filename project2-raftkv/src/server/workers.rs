@@ -22,7 +22,7 @@ const MAX_QUEUED_LOG_WRITES: usize = 64;
 const MAX_QUEUED_KV_WRITES: usize = 1;
 
 /// The largest write of data that the loop does itself when it is idle, in bytes.
-const SMALL_BYTES: u64 = 16 << 10;
+const MAX_INLINE_WRITE_BYTES: u64 = 16 << 10;
 
 /// The maximum number of jobs that wait for the region worker.
 pub const REGION_QUEUE: usize = 64;
@@ -142,7 +142,8 @@ impl KvWriter {
         if self.pace.add(write.batch.len() as u64) {
             write.durability = Durability::Immediate;
         }
-        let small = write.durability == Durability::None && write.batch.bytes() <= SMALL_BYTES;
+        let small =
+            write.durability == Durability::None && write.batch.bytes() <= MAX_INLINE_WRITE_BYTES;
         if idle && small {
             write.batch.simplify();
             write.run(&self.kv)?;

@@ -39,7 +39,7 @@ struct Known {
 pub struct Incoming {
     message: RaftMessage,
     /// The index and term on the label.
-    at: (Index, Term),
+    last_included: (Index, Term),
     /// The number of parts, which is known when the first one has arrived.
     part_count: Option<u32>,
     parts: BTreeMap<u32, Known>,
@@ -53,12 +53,18 @@ impl Incoming {
         let snapshot = message.message.as_ref()?.snapshot.as_ref()?;
         let (metadata, _) = label(snapshot)?;
         let at = (metadata.index, metadata.term);
-        Some(Incoming { message, at, part_count: None, parts: BTreeMap::new(), bytes: 0 })
+        Some(Incoming {
+            message,
+            last_included: at,
+            part_count: None,
+            parts: BTreeMap::new(),
+            bytes: 0,
+        })
     }
 
     /// Returns the index and term of the snapshot.
     pub fn at(&self) -> (Index, Term) {
-        self.at
+        self.last_included
     }
 
     /// Returns the number of staged bytes.

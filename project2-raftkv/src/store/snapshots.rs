@@ -27,7 +27,7 @@ pub(super) struct Transfers {
     /// True if the installation waits.
     restore_waits: bool,
     /// For each receiver that has not reported yet, the ticks since its snapshot made progress.
-    sent: BTreeMap<u64, u64>,
+    stalled_ticks_by_receiver: BTreeMap<u64, u64>,
     /// The number of ticks since the built snapshot was last used.
     unused_ticks: u64,
 }
@@ -170,7 +170,7 @@ impl Store {
         let index = metadata.map_or(0, |metadata| metadata.index);
         match self.peer.node().storage().source(index) {
             Some(source) => {
-                self.transfers.sent.insert(to, 0);
+                self.transfers.stalled_ticks_by_receiver.insert(to, 0);
                 self.transfers.unused_ticks = 0;
                 self.outbox.push(Effect::Stream(Box::new(SnapStream { message, source })));
             }
@@ -181,30 +181,32 @@ impl Store {
 
     /// Reports whether the snapshot to store `to` has arrived or was lost.
     pub fn snapshot_sent(&mut self, to: u64, arrived: bool) {
-        self.transfers.sent.remove(&to);
+        self.transfers.stalled_ticks_by_receiver.remove(&to);
         self.peer.snapshot_sent(to, arrived);
     }
 
     /// Reports that the transport is still working on the snapshot to store `to`. Without such
     /// reports, a snapshot counts as lost after `snapshot_patience`.
     pub fn snapshot_progress(&mut self, to: u64) {
-        self.transfers.sent.entry(to).and_modify(|ticks| *ticks = 0);
+        self.transfers.stalled_ticks_by_receiver.entry(to).and_modify(|ticks| *ticks = 0);
     }
 
     /// Ends transfers that make no progress, and drops unused snapshots.
     pub(super) fn tick_transfers(&mut self) {
         let patience = self.config.snapshot_patience;
-        for (to, mut ticks) in mem::take(&mut self.transfers.sent) {
+        for (to, mut ticks) in mem::take(&mut self.transfers.stalled_ticks_by_receiver) {
             ticks += 1;
             if ticks < patience {
-                self.transfers.sent.insert(to, ticks);
+                self.transfers.stalled_ticks_by_receiver.insert(to, ticks);
             } else {
                 // If the snapshot has arrived after all, its receiver has acknowledged it, and this
                 // report has no effect.
                 self.peer.snapshot_sent(to, false);
             }
         }
-        if self.peer.node().storage().holds_snapshot() && self.transfers.sent.is_empty() {
+        if self.peer.node().storage().holds_snapshot()
+            && self.transfers.stalled_ticks_by_receiver.is_empty()
+        {
             self.transfers.unused_ticks += 1;
             if self.transfers.unused_ticks >= patience {
                 self.peer.node_mut().storage_mut().release_snapshot();

@@ -22,11 +22,11 @@ use super::Replica;
 use crate::membership::MembershipNode;
 
 /// Ticks between two checks of the logs. All truncations of one check can share a sync.
-const LOG_TICKS: u64 = 20;
+const LOG_CHECK_INTERVAL_TICKS: u64 = 20;
 
 /// Ticks without a new entry after which a region is idle. This is less than the time after which
 /// a server's regions sleep.
-const IDLE_TICKS: u64 = 100;
+const TICKS_UNTIL_LOG_IS_IDLE: u64 = 100;
 
 /// The size at which the log of an idle region is truncated, in bytes.
 const IDLE_LOG_BYTES: u64 = 4 << 10;
@@ -55,7 +55,7 @@ impl<N: MembershipNode> MultiStore<N> {
         let Some(budget) = self.upkeep.budget else { return };
         self.tick_patrol();
         self.trim_caches(budget.cache_bytes);
-        if self.ticks.is_multiple_of(LOG_TICKS) {
+        if self.ticks.is_multiple_of(LOG_CHECK_INTERVAL_TICKS) {
             self.trim_logs(budget.log_bytes / 2, budget.log_bytes);
         }
     }
@@ -68,7 +68,7 @@ impl<N: MembershipNode> MultiStore<N> {
         if !self.writes.unsynced.is_empty() {
             self.writes.unsynced.add(self.config.flush_bytes, self.now);
         }
-        if self.ticks.is_multiple_of(LOG_TICKS) {
+        if self.ticks.is_multiple_of(LOG_CHECK_INTERVAL_TICKS) {
             self.trim_logs(SHORT_LOG_BYTES, log_budget);
         }
     }
@@ -154,7 +154,7 @@ impl<N: MembershipNode> MultiStore<N> {
             if replica.last_growth.0 != last_index {
                 replica.last_growth = (last_index, self.ticks);
             }
-            let idle = self.ticks - replica.last_growth.1 >= IDLE_TICKS;
+            let idle = self.ticks - replica.last_growth.1 >= TICKS_UNTIL_LOG_IS_IDLE;
             if idle {
                 replica.peer.node_mut().storage_mut().trim_cache(0);
             }

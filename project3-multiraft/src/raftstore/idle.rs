@@ -37,11 +37,11 @@ pub(super) struct Sleep {
     /// Ticks of the clock since the last event.
     idle_ticks: u64,
     /// On a leader that has asked for sleep: the members that have agreed.
-    agreed: Option<BTreeSet<u64>>,
+    agreed_members: Option<BTreeSet<u64>>,
     /// The last index of the log at the previous tick.
     seen_last_index: u64,
     /// On a leader: the absent members, whose agreement it does not wait for.
-    without: Vec<Member>,
+    absent_members: Vec<Member>,
 }
 
 impl Sleep {
@@ -50,12 +50,12 @@ impl Sleep {
     }
 
     pub fn without(&self) -> &[Member] {
-        &self.without
+        &self.absent_members
     }
 
     /// Returns true if this member is silent only because the region sleeps.
     pub fn excuses(&self, member: u64) -> bool {
-        self.asleep && !self.without.iter().any(|absent| absent.id == member)
+        self.asleep && !self.absent_members.iter().any(|absent| absent.id == member)
     }
 
     fn wake(&mut self) {
@@ -149,8 +149,8 @@ impl<N: MembershipNode> MultiStore<N> {
     ///
     /// The leader sleeps only when every member has agreed, because a member that has not agreed
     /// may still have work to do. The leader must ask again after each tick, because the tick's
-    /// heartbeat wakes the members that had agreed. So each tick forgets `agreed`, and a request
-    /// starts it as an empty set. A leader without other members sleeps at once.
+    /// heartbeat wakes the members that had agreed. So each tick forgets `agreed_members`, and
+    /// a request starts it as an empty set. A leader without other members sleeps at once.
     pub(super) fn tick_sleep(&mut self, region: u64) {
         let after = self.config.sleep_ticks;
         let Some(replica) = self.replicas.get_mut(&region) else { return };
@@ -162,14 +162,14 @@ impl<N: MembershipNode> MultiStore<N> {
         }
         replica.sleep.idle_ticks += self.upkeep.clock.stride_ticks;
         // This tick may have sent a heartbeat, which wakes the members that had agreed.
-        replica.sleep.agreed = None;
+        replica.sleep.agreed_members = None;
         let members = replica.peer.node().members();
         let all_match = members.iter().all(|member| member.match_index == status.last_index);
         let waits = replica.splitting.is_some() || replica.gc_proposed.is_some();
         let hands_over = replica.peer.node().transferee().is_some();
         let idle = replica.sleep.idle_ticks >= after;
         if status.is_leader() && idle && all_match && !waits && !hands_over {
-            replica.sleep.agreed = Some(BTreeSet::new());
+            replica.sleep.agreed_members = Some(BTreeSet::new());
             self.tell_members(region, ExtraMessageType::MsgHibernateRequest);
             self.sleep_if_agreed(region);
         }
@@ -199,7 +199,7 @@ impl<N: MembershipNode> MultiStore<N> {
                 }
             }
             Some(ExtraMessageType::MsgHibernateResponse) => {
-                if let Some(agreed) = &mut replica.sleep.agreed {
+                if let Some(agreed) = &mut replica.sleep.agreed_members {
                     agreed.insert(from.id);
                     self.sleep_if_agreed(region);
                 }
@@ -210,10 +210,10 @@ impl<N: MembershipNode> MultiStore<N> {
 
     fn sleep_if_agreed(&mut self, region: u64) {
         let Some(replica) = self.replicas.get_mut(&region) else { return };
-        let Some(agreed) = &replica.sleep.agreed else { return };
+        let Some(agreed) = &replica.sleep.agreed_members else { return };
         let me = replica.me.id;
         let mut needed =
-            replica.region().peers.iter().filter(|p| !replica.sleep.without.contains(p));
+            replica.region().peers.iter().filter(|p| !replica.sleep.absent_members.contains(p));
         let all = needed.all(|p| p.id == me || agreed.contains(&p.id));
         if all && replica.leads() && is_quiet(replica) {
             replica.sleep.asleep = true;

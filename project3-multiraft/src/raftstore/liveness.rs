@@ -31,21 +31,21 @@ const RARE_SIGN_TICKS: u64 = 40;
 #[derive(Debug, Default)]
 pub(super) struct Liveness {
     /// The tick of the clock at which each store was last heard.
-    heard: BTreeMap<u64, u64>,
+    last_heard_tick: BTreeMap<u64, u64>,
     /// The other stores that share a region with this one.
-    neighbours: BTreeSet<u64>,
+    neighbour_stores: BTreeSet<u64>,
     /// The neighbours that follow a leader on this store.
-    followers: BTreeSet<u64>,
+    follower_stores: BTreeSet<u64>,
 }
 
 impl<N: MembershipNode> MultiStore<N> {
     pub(super) fn heard_store(&mut self, store: u64) {
-        self.upkeep.liveness.heard.insert(store, self.upkeep.clock.ticks);
+        self.upkeep.liveness.last_heard_tick.insert(store, self.upkeep.clock.ticks);
     }
 
     /// Returns the ticks since the last message of a store, or since the start of this one.
     pub(super) fn silence_of(&self, store: u64) -> u64 {
-        self.upkeep.clock.ticks - self.upkeep.liveness.heard.get(&store).unwrap_or(&0)
+        self.upkeep.clock.ticks - self.upkeep.liveness.last_heard_tick.get(&store).unwrap_or(&0)
     }
 
     /// Returns true if a member's store is absent. Without sleep, stores send no signs, so their
@@ -58,7 +58,8 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Sends the signs that are due at this tick of the clock.
     pub(super) fn send_signs(&mut self) {
-        let Liveness { neighbours, followers, .. } = &self.upkeep.liveness;
+        let Liveness { neighbour_stores: neighbours, follower_stores: followers, .. } =
+            &self.upkeep.liveness;
         let frequent_sign_ticks = (self.config.raft.election_tick / 2).max(1);
         let receivers = if self.upkeep.clock.ticks.is_multiple_of(RARE_SIGN_TICKS) {
             neighbours
@@ -102,8 +103,8 @@ impl<N: MembershipNode> MultiStore<N> {
                 waking.push(region);
             }
         }
-        self.upkeep.liveness.neighbours = neighbours;
-        self.upkeep.liveness.followers = followers;
+        self.upkeep.liveness.neighbour_stores = neighbours;
+        self.upkeep.liveness.follower_stores = followers;
         for region in waking {
             self.wake(region);
         }

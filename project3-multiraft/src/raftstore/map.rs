@@ -11,11 +11,11 @@ use proto::metapb::Region;
 /// The regions of a store, by id and by range.
 ///
 /// - No two regions overlap.
-/// - `starts` has exactly one entry for each region: its start key.
+/// - `ids_by_start_key` has exactly one entry for each region: its start key.
 #[derive(Debug, Default)]
 pub struct RegionMap {
     regions: BTreeMap<u64, Region>,
-    starts: BTreeMap<Vec<u8>, u64>,
+    ids_by_start_key: BTreeMap<Vec<u8>, u64>,
 }
 
 /// Returns true if `[start, end)` and the region's range have a key in common. An empty `end` means
@@ -29,16 +29,16 @@ impl RegionMap {
     /// Inserts a region. To change its range, enter the region again.
     pub fn enter(&mut self, region: Region) {
         self.remove(region.id);
-        self.starts.insert(region.start_key.to_vec(), region.id);
+        self.ids_by_start_key.insert(region.start_key.to_vec(), region.id);
         self.regions.insert(region.id, region);
     }
 
     /// Removes a region.
     pub fn remove(&mut self, region: u64) {
         if let Some(old) = self.regions.remove(&region)
-            && self.starts.get(&old.start_key[..]) == Some(&region)
+            && self.ids_by_start_key.get(&old.start_key[..]) == Some(&region)
         {
-            self.starts.remove(&old.start_key[..]);
+            self.ids_by_start_key.remove(&old.start_key[..]);
         }
     }
 
@@ -50,7 +50,7 @@ impl RegionMap {
     /// Returns the region that contains this position.
     pub fn at(&self, position: &[u8]) -> Option<&Region> {
         let (_, region) =
-            self.starts.range::<[u8], _>((Unbounded, Included(position))).next_back()?;
+            self.ids_by_start_key.range::<[u8], _>((Unbounded, Included(position))).next_back()?;
         self.regions
             .get(region)
             .filter(|region| overlaps(region, position, &[position, &[0]].concat()))
@@ -59,7 +59,8 @@ impl RegionMap {
     /// Returns the region that ends where this one begins.
     pub(super) fn before(&self, region: &Region) -> Option<&Region> {
         let start = &region.start_key[..];
-        let (_, id) = self.starts.range::<[u8], _>((Unbounded, Excluded(start))).next_back()?;
+        let (_, id) =
+            self.ids_by_start_key.range::<[u8], _>((Unbounded, Excluded(start))).next_back()?;
         self.regions.get(id).filter(|left| left.end_key == start)
     }
 
@@ -68,13 +69,14 @@ impl RegionMap {
         if region.end_key.is_empty() {
             return None;
         }
-        self.regions.get(self.starts.get(&region.end_key[..])?)
+        self.regions.get(self.ids_by_start_key.get(&region.end_key[..])?)
     }
 
     /// Returns the ids of the regions that overlap `[start, end)`, except for `except`.
     pub fn overlapping(&self, start: &[u8], end: &[u8], except: u64) -> Vec<u64> {
-        let before = self.starts.range::<[u8], _>((Unbounded, Excluded(start))).next_back();
-        let within = self.starts.range::<[u8], _>((Included(start), Unbounded));
+        let before =
+            self.ids_by_start_key.range::<[u8], _>((Unbounded, Excluded(start))).next_back();
+        let within = self.ids_by_start_key.range::<[u8], _>((Included(start), Unbounded));
         let near = before.into_iter().chain(within).map(|(_, id)| *id);
         near.take_while(|id| {
             let begins = &self.regions[id].start_key[..];

@@ -19,23 +19,23 @@ use super::{Job, MultiStore};
 use crate::membership::MembershipNode;
 
 /// Ticks after which a split is requested again, if the first request had no effect.
-const SPLIT_TIMEOUT: u64 = 100;
+const SPLIT_TIMEOUT_TICKS: u64 = 100;
 
 /// After a scan, the patrol pauses for one tick per this many bytes.
 const SCANNED_BYTES_PER_TICK: u64 = 50 << 10;
 
 /// Ticks between two rounds of the patrol.
-const ROUND_TICKS: u64 = 100;
+const PATROL_INTERVAL_TICKS: u64 = 100;
 
 /// Ticks after which the patrol scans a region even without a change.
-const FRESH_TICKS: u64 = 72_000;
+const RESCAN_INTERVAL_TICKS: u64 = 72_000;
 
 /// The last scan of a region.
 #[derive(Debug, Default)]
 pub(super) struct Scan {
     is_running: bool,
     /// The store's tick and the region's applied index when the scan was requested.
-    tick: u64,
+    requested_tick: u64,
     applied_index: u64,
     /// The region's version, if it was too large and had no key to split at.
     unsplittable_version: Option<u64>,
@@ -66,7 +66,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
         if let Some(ticks) = &mut replica.splitting {
             *ticks += 1;
-            if *ticks < SPLIT_TIMEOUT {
+            if *ticks < SPLIT_TIMEOUT_TICKS {
                 return;
             }
             replica.splitting = None;
@@ -122,8 +122,10 @@ impl<N: MembershipNode> MultiStore<N> {
             return;
         }
         let is_outdated = |replica: &Replica<N>| {
-            let Scan { is_running, tick, applied_index: applied, .. } = replica.scan;
-            let is_stale = applied != replica.peer.applied() || self.ticks - tick > FRESH_TICKS;
+            let Scan { is_running, requested_tick: tick, applied_index: applied, .. } =
+                replica.scan;
+            let is_stale =
+                applied != replica.peer.applied() || self.ticks - tick > RESCAN_INTERVAL_TICKS;
             replica.leads() && !is_running && replica.splitting.is_none() && is_stale
         };
         let mut rest = self.replicas.range(self.upkeep.scan_position.next_region_id..);
@@ -137,8 +139,10 @@ impl<N: MembershipNode> MultiStore<N> {
                 self.measure(region, self.config.split_bytes);
             }
             None => {
-                self.upkeep.scan_position =
-                    ScanPosition { next_region_id: 0, resume_tick: self.ticks + ROUND_TICKS }
+                self.upkeep.scan_position = ScanPosition {
+                    next_region_id: 0,
+                    resume_tick: self.ticks + PATROL_INTERVAL_TICKS,
+                }
             }
         }
     }
@@ -149,7 +153,8 @@ impl<N: MembershipNode> MultiStore<N> {
         if std::mem::replace(&mut replica.scan.is_running, true) {
             return;
         }
-        (replica.scan.tick, replica.scan.applied_index) = (self.ticks, replica.peer.applied());
+        (replica.scan.requested_tick, replica.scan.applied_index) =
+            (self.ticks, replica.peer.applied());
         replica.splitting = Some(0);
         replica.grown = 0;
         let region = replica.region().clone();

@@ -16,14 +16,14 @@ const MAX_REFILL_MS: Millis = 15_000;
 #[derive(Debug, Clone)]
 pub struct Budget {
     available_units: u64,
-    at: Millis,
-    full: bool,
+    refilled_at: Millis,
+    is_full: bool,
 }
 
 impl Budget {
     /// Creates a full bucket.
     pub fn new(now: Millis) -> Self {
-        Budget { available_units: 0, at: now, full: true }
+        Budget { available_units: 0, refilled_at: now, is_full: true }
     }
 
     /// Returns true if there is room for one operator at a limit of `per_minute`.
@@ -34,15 +34,15 @@ impl Budget {
     /// Takes the cost of one operator.
     pub fn take(&mut self, now: Millis, per_minute: u64) {
         self.available_units = self.filled(now, per_minute).saturating_sub(UNITS_PER_OPERATOR);
-        (self.at, self.full) = (now, false);
+        (self.refilled_at, self.is_full) = (now, false);
     }
 
     fn filled(&self, now: Millis, per_minute: u64) -> u64 {
         let brim = (MAX_REFILL_MS * per_minute).max(UNITS_PER_OPERATOR);
-        if self.full {
+        if self.is_full {
             return brim;
         }
-        let gained = now.saturating_sub(self.at).saturating_mul(per_minute);
+        let gained = now.saturating_sub(self.refilled_at).saturating_mul(per_minute);
         self.available_units.saturating_add(gained).min(brim)
     }
 }

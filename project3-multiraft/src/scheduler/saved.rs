@@ -30,9 +30,9 @@ pub(super) const TSO_BOUND: &[u8] = b"tso_bound";
 pub(super) const GC_SAFE_POINT: &[u8] = b"gc_safe_point";
 pub(super) const TXN_SAFE_POINT: &[u8] = b"txn_safe_point";
 pub(super) const MAX_REPLICAS: &[u8] = b"max_replicas";
-const HOLD: &[u8] = b"hold/";
-const STORE: &[u8] = b"store/";
-const REGION: &[u8] = b"region/";
+const HOLD_KEY_PREFIX: &[u8] = b"hold/";
+const STORE_KEY_PREFIX: &[u8] = b"store/";
+const REGION_KEY_PREFIX: &[u8] = b"region/";
 
 /// The error for saved data that does not decode.
 #[derive(Debug, thiserror::Error)]
@@ -74,13 +74,13 @@ impl Saved {
             let number = |bytes: &[u8]| {
                 <[u8; 8]>::try_from(bytes).map(u64::from_be_bytes).map_err(|_| corrupt("a number"))
             };
-            if let Some(name) = key.strip_prefix(HOLD) {
+            if let Some(name) = key.strip_prefix(HOLD_KEY_PREFIX) {
                 let (end, point) = value.split_at_checked(8).ok_or_else(|| corrupt("a hold"))?;
                 saved.holds.push((Bytes::copy_from_slice(name), number(end)?, number(point)?));
-            } else if key.starts_with(STORE) {
+            } else if key.starts_with(STORE_KEY_PREFIX) {
                 let store = metapb::Store::decode(value).map_err(|_| corrupt("a store"))?;
                 saved.stores.push(store);
-            } else if key.starts_with(REGION) {
+            } else if key.starts_with(REGION_KEY_PREFIX) {
                 let region = metapb::Region::decode(value).map_err(|_| corrupt("a region"))?;
                 saved.regions.push(region);
             } else {
@@ -123,13 +123,13 @@ pub(super) fn hold(end: u64, safe_point: u64) -> Vec<u8> {
 }
 
 pub(super) fn hold_key(name: &[u8]) -> Vec<u8> {
-    [HOLD, name].concat()
+    [HOLD_KEY_PREFIX, name].concat()
 }
 
 pub(super) fn store_key(id: u64) -> Vec<u8> {
-    [STORE, &id.to_be_bytes()].concat()
+    [STORE_KEY_PREFIX, &id.to_be_bytes()].concat()
 }
 
 pub(super) fn region_key(id: u64) -> Vec<u8> {
-    [REGION, &id.to_be_bytes()].concat()
+    [REGION_KEY_PREFIX, &id.to_be_bytes()].concat()
 }

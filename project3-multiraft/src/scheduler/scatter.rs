@@ -13,8 +13,8 @@ use super::region::RegionInfo;
 /// The number of peers and leaders of one group that were placed on each store.
 #[derive(Debug, Default)]
 pub struct Group {
-    peers: BTreeMap<u64, u64>,
-    leaders: BTreeMap<u64, u64>,
+    peers_per_store: BTreeMap<u64, u64>,
+    leaders_per_store: BTreeMap<u64, u64>,
 }
 
 impl Group {
@@ -25,18 +25,18 @@ impl Group {
         let mut stores: Vec<u64> = region.region.peers.iter().map(|peer| peer.store_id).collect();
         for at in 0..stores.len() {
             let from = stores[at];
-            let had = self.peers.get(&from).copied().unwrap_or(0);
+            let had = self.peers_per_store.get(&from).copied().unwrap_or(0);
             let free = targets.iter().copied().filter(|store| !stores.contains(store));
-            let count = |store: &u64| self.peers.get(store).copied().unwrap_or(0);
+            let count = |store: &u64| self.peers_per_store.get(store).copied().unwrap_or(0);
             if let Some(to) = free.min_by_key(count).filter(|to| count(to) < had) {
                 changes.push(Change::Move { from, to });
                 stores[at] = to;
             }
-            *self.peers.entry(stores[at]).or_default() += 1;
+            *self.peers_per_store.entry(stores[at]).or_default() += 1;
         }
-        let count = |store: &u64| self.leaders.get(store).copied().unwrap_or(0);
+        let count = |store: &u64| self.leaders_per_store.get(store).copied().unwrap_or(0);
         if let Some(leader) = stores.iter().copied().min_by_key(count) {
-            *self.leaders.entry(leader).or_default() += 1;
+            *self.leaders_per_store.entry(leader).or_default() += 1;
             if leader != region.leader_store() {
                 changes.push(Change::Transfer { to: leader });
             }

@@ -22,10 +22,10 @@ use super::store::{Health, StoreInfo};
 
 /// The bytes on disk for each byte of a region that arrives. The store holds the snapshot and the
 /// installed data at the same time, and pages are about half full.
-const DISK_BYTES_PER_BYTE: u64 = 4;
+const DISK_BYTES_PER_REGION_BYTE: u64 = 4;
 
 /// The maximum age of a store's measurement when its report arrives.
-const REPORT_DELAY: Millis = 1_000;
+const MAX_MEASUREMENT_AGE: Millis = 1_000;
 
 /// Returns a store that would get a peer by this proposal, but has no room for it.
 pub(super) fn overfilled(
@@ -42,7 +42,7 @@ pub(super) fn overfilled(
         let mut arriving = arriving(store, regions, operators);
         arriving.insert(proposal.region);
         let sizes = arriving.iter().filter_map(|id| regions.get(*id)).map(|region| region.size);
-        let needed = sizes.fold(0, u64::saturating_add).saturating_mul(DISK_BYTES_PER_BYTE);
+        let needed = sizes.fold(0, u64::saturating_add).saturating_mul(DISK_BYTES_PER_REGION_BYTE);
         let room = stats.available.saturating_sub(stats.reserve.saturating_mul(reserves));
         // A disk of unknown size counts as large enough, as it does for its store.
         stats.capacity > 0 && room < needed
@@ -58,7 +58,7 @@ pub(super) fn overfilled(
 /// Returns the regions whose data the store's last report may not show. An operator's influence is
 /// not enough: it ends when the learner is added, which is before the snapshot is sent.
 fn arriving(store: &StoreInfo, regions: &RegionMap, operators: &Operators) -> BTreeSet<u64> {
-    let measured = store.heard.saturating_sub(REPORT_DELAY);
+    let measured = store.heard.saturating_sub(MAX_MEASUREMENT_AGE);
     let ended = operators.history().filter(|ended| ended.at >= measured);
     let recent = operators.running().chain(ended.map(|ended| &ended.operator));
     let adding = recent.filter(|operator| operator.moves().0.contains(&store.id()));

@@ -23,7 +23,7 @@ use crate::timer::before;
 
 /// The longest wait for answers of other regions, in milliseconds. Official clients limit each call
 /// to two seconds.
-const ELSEWHERE_MS: u64 = 1_000;
+const OTHER_REGIONS_TIMEOUT_MS: u64 = 1_000;
 
 /// The future that the methods of [`Elsewhere`] return.
 pub type Asking<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
@@ -50,7 +50,7 @@ pub trait Elsewhere: Send + Sync + 'static {
 #[derive(Clone, Default)]
 pub(super) struct Finishing {
     // A mutex, because handlers run on several threads. It is held for one operation of the set.
-    now: Arc<Mutex<BTreeSet<u64>>>,
+    start_versions: Arc<Mutex<BTreeSet<u64>>>,
 }
 
 /// The right to finish one transaction. Dropping this gives it back.
@@ -62,14 +62,14 @@ struct Turn {
 impl Finishing {
     /// Registers a transaction. Returns `None` if another request is already finishing it.
     fn turn(&self, start_version: u64) -> Option<Turn> {
-        let mut now = self.now.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut now = self.start_versions.lock().unwrap_or_else(PoisonError::into_inner);
         now.insert(start_version).then(|| Turn { finishing: self.clone(), start_version })
     }
 }
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        let mut now = self.finishing.now.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut now = self.finishing.start_versions.lock().unwrap_or_else(PoisonError::into_inner);
         now.remove(&self.start_version);
     }
 }
@@ -158,7 +158,7 @@ impl<S: Storage> TxnApi<S> {
     async fn in_time<T>(&self, asking: impl Future<Output = Result<T>>) -> Result<T> {
         let mut answer = Err(later("another region did not answer in time: retry".into()));
         let waiting = async { answer = asking.await };
-        before(waiting, &mut self.timer.sleep(ELSEWHERE_MS)).await;
+        before(waiting, &mut self.timer.sleep(OTHER_REGIONS_TIMEOUT_MS)).await;
         answer
     }
 }

@@ -19,7 +19,7 @@ use crate::{Error, Result, TimeStamp};
 const MAX_LOCK_WAIT_MS: u64 = 1_000;
 
 /// The longest wait for a timestamp of the oracle, in milliseconds.
-const ORACLE_WAIT_MS: u64 = 1_000;
+const ORACLE_TIMEOUT_MS: u64 = 1_000;
 
 /// The result of one attempt to lock.
 enum Attempt {
@@ -121,7 +121,7 @@ impl<S: Storage> TxnApi<S> {
         if self.concurrency.is_synced(region) {
             return Ok(());
         }
-        let mut sleep = self.timer.sleep(ORACLE_WAIT_MS);
+        let mut sleep = self.timer.sleep(ORACLE_TIMEOUT_MS);
         if before(self.concurrency.synced(region), &mut sleep).await {
             return Ok(());
         }
@@ -138,7 +138,7 @@ impl<S: Storage> TxnApi<S> {
         if !self.concurrency.is_above_horizon(TimeStamp::new(ts)) {
             return Ok(());
         }
-        let mut sleep = self.timer.sleep(ORACLE_WAIT_MS);
+        let mut sleep = self.timer.sleep(ORACLE_TIMEOUT_MS);
         if before(self.concurrency.ask_oracle(), &mut sleep).await {
             return Ok(());
         }

@@ -11,13 +11,13 @@ use super::work::Job;
 use super::{Client, Key};
 
 /// The maximum size of one request's keys in a log entry, in bytes. A single key may exceed it.
-const PART_BYTES: usize = 256 << 10;
+const MAX_PART_BYTES: usize = 256 << 10;
 
 /// The size of a key's changes without the key itself, in bytes: a short value, timestamps, and
 /// framing.
 const KEY_OVERHEAD_BYTES: usize = 512;
 
-const _: () = assert!(PART_BYTES <= MAX_BATCH_LEN, "every store takes a part");
+const _: () = assert!(MAX_PART_BYTES <= MAX_BATCH_LEN, "every store takes a part");
 
 impl Client {
     /// Splits a job's keys, all from one region, into requests. Reads are not split, because only
@@ -29,7 +29,7 @@ impl Client {
         let (mut parts, mut bytes) = (vec![Vec::new()], 0);
         for key in keys {
             let len = self.entry_len(job, &key);
-            if bytes + len > PART_BYTES && bytes > 0 {
+            if bytes + len > MAX_PART_BYTES && bytes > 0 {
                 parts.push(Vec::new());
                 bytes = 0;
             }

@@ -55,14 +55,14 @@ pub(super) enum Step {
 #[derive(Debug, Clone)]
 pub(super) struct Work {
     /// The user's call that it belongs to.
-    call: u64,
+    call_id: u64,
     pub job: Job,
     pub keys: Vec<Key>,
     pub step: Step,
     /// The locks that block it.
     pub locks: Vec<LockInfo>,
     tries: u32,
-    pause: u64,
+    pause_ms: u64,
 }
 
 impl Work {
@@ -74,8 +74,8 @@ impl Work {
     /// Returns the same work for only these keys.
     fn part(&self, keys: Vec<Key>) -> Work {
         let (call, job, step, tries, pause) =
-            (self.call, self.job, self.step, self.tries, self.pause);
-        Work { call, job, keys, step, locks: self.locks.clone(), tries, pause }
+            (self.call_id, self.job, self.step, self.tries, self.pause_ms);
+        Work { call_id: call, job, keys, step, locks: self.locks.clone(), tries, pause_ms: pause }
     }
 
     fn is_in_background(&self) -> bool {
@@ -98,13 +98,21 @@ impl Client {
         let step =
             if matches!(job, Job::Begin | Job::TimeToCommit) { Step::Timestamp } else { Step::Job };
         let pause = self.config.pauses.0;
-        let work = Work { call: self.call, job, keys, step, locks: Vec::new(), tries: 0, pause };
+        let work = Work {
+            call_id: self.call,
+            job,
+            keys,
+            step,
+            locks: Vec::new(),
+            tries: 0,
+            pause_ms: pause,
+        };
         self.send(work);
     }
 
     /// Returns true if the call that needed this work has ended.
     pub(super) fn is_stale(&self, work: &Work) -> bool {
-        work.call != self.call && !work.is_in_background()
+        work.call_id != self.call && !work.is_in_background()
     }
 
     /// Sends the next requests, one or more for each region. First asks for regions that are
@@ -239,8 +247,8 @@ impl Client {
 
     /// Sends a piece of work again after its pause.
     pub(super) fn pause(&mut self, mut work: Work) {
-        let pause = work.pause;
-        work.pause = (pause * 2).min(self.config.pauses.1);
+        let pause = work.pause_ms;
+        work.pause_ms = (pause * 2).min(self.config.pauses.1);
         self.again(work, pause);
     }
 

@@ -51,7 +51,7 @@ impl WriteKind {
 }
 
 /// TiKV's mark for a rollback that must not be collapsed.
-const PROTECTED: &[u8] = b"p";
+const PROTECTED_ROLLBACK_MARK: &[u8] = b"p";
 
 /// A record in `write`. Its engine key contains the `commit_ts`, which for a rollback equals the
 /// `start_ts`.
@@ -78,12 +78,17 @@ impl Write {
     /// decides the whole transaction. TiKV removes unprotected records when it writes a later
     /// rollback. We keep all records and write the mark only for compatibility.
     pub fn rollback(start_ts: TimeStamp, protected: bool) -> Self {
-        Write::new(WriteKind::Rollback, start_ts, protected.then(|| PROTECTED.to_vec()))
+        Write::new(
+            WriteKind::Rollback,
+            start_ts,
+            protected.then(|| PROTECTED_ROLLBACK_MARK.to_vec()),
+        )
     }
 
     /// Returns true if this is a protected rollback.
     pub fn is_protected(&self) -> bool {
-        self.kind == WriteKind::Rollback && self.short_value.as_deref() == Some(PROTECTED)
+        self.kind == WriteKind::Rollback
+            && self.short_value.as_deref() == Some(PROTECTED_ROLLBACK_MARK)
     }
 
     /// Encodes the record as TiKV does.

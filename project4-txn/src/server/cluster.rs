@@ -83,13 +83,13 @@ fn serve(
         )));
     }
     let pages = pages(Watch {
-        store,
+        store_id: store,
         stop: stop.clone(),
         registry: registry.clone(),
         inputs: inputs.clone(),
         leaderships: leaderships.clone(),
         txn: txn.clone(),
-        counted: Arc::default(),
+        last_lock_count: Arc::default(),
     });
     let regions = Regions { storage: replicated, inputs, pd, leaderships };
     let times = measured::register(&registry).expect("a store's registry is its own");
@@ -98,6 +98,6 @@ fn serve(
         .with_tracker(tracker)
         .with_metric(times.clone())
         .into_service();
-    let clients = Measured { service, times };
+    let clients = Measured { service, call_seconds: times };
     Served { clients, pages }
 }

@@ -60,13 +60,13 @@ pub(super) struct Sweeper<S> {
     txn: TxnApi<S>,
     tracker: Tracker,
     /// The lowest safe point at which there may be new garbage, by region and term.
-    due: BTreeMap<(RegionId, LeaderTerm), TimeStamp>,
+    next_useful_safe_point: BTreeMap<(RegionId, LeaderTerm), TimeStamp>,
 }
 
 impl<S: Storage> Sweeper<S> {
     /// Creates a sweeper. `tracker` must track the storage of `txn`.
     pub(super) fn new(txn: TxnApi<S>, tracker: Tracker) -> Self {
-        Sweeper { txn, tracker, due: BTreeMap::new() }
+        Sweeper { txn, tracker, next_useful_safe_point: BTreeMap::new() }
     }
 
     /// Collects up to the safe point. `led` has the regions that the store leads, with their terms.
@@ -75,7 +75,7 @@ impl<S: Storage> Sweeper<S> {
         if safe_point.is_zero() || Part::Transactions.require().is_err() {
             return;
         }
-        let known = std::mem::take(&mut self.due);
+        let known = std::mem::take(&mut self.next_useful_safe_point);
         for (context, term) in led {
             let region = context.region_id;
             let written = self.tracker.take_oldest_record(&context).unwrap_or(TimeStamp::MAX);
@@ -86,7 +86,7 @@ impl<S: Storage> Sweeper<S> {
                     Err(error) => tracing::debug!(region, %error, "collection failed: will retry"),
                 }
             }
-            self.due.insert((region, term), due);
+            self.next_useful_safe_point.insert((region, term), due);
         }
     }
 

@@ -34,11 +34,11 @@ use crate::{Concurrency, TimeStamp};
 const ORACLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The margin for differences between clocks, in milliseconds.
-const SLACK_MS: u64 = 10_000;
+const CLOCK_SKEW_MARGIN_MS: u64 = 10_000;
 
 /// Returns the horizon for an oracle that is at this millisecond.
 fn horizon_at(millis: u64) -> TimeStamp {
-    let with_slack = millis.saturating_add(SLACK_MS);
+    let with_slack = millis.saturating_add(CLOCK_SKEW_MARGIN_MS);
     TimeStamp::new(with_slack.min(u64::MAX >> 18) << 18)
 }
 
@@ -47,13 +47,13 @@ fn horizon_at(millis: u64) -> TimeStamp {
 struct LastAnswer {
     physical_ms: u64,
     // A real clock, which runs at the same speed as the oracle's.
-    since: Instant,
+    received_at: Instant,
 }
 
 impl LastAnswer {
     /// Returns the horizon for an oracle whose time has not jumped since this answer.
     fn horizon(self) -> TimeStamp {
-        let passed = u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let passed = u64::try_from(self.received_at.elapsed().as_millis()).unwrap_or(u64::MAX);
         horizon_at(self.physical_ms.saturating_add(passed))
     }
 }
@@ -65,7 +65,7 @@ pub(super) async fn follow(concurrency: Concurrency, pd: Pd, mut seen: LastTimes
     while beats.wait().await {
         seen.report(&pd).await;
         if let Ok(ts) = timestamp(&pd).await {
-            last = Some(LastAnswer { physical_ms: ts.physical(), since: Instant::now() });
+            last = Some(LastAnswer { physical_ms: ts.physical(), received_at: Instant::now() });
             seen.note(ts).await;
         }
         if let Some(answer) = last {

@@ -23,15 +23,15 @@ use standalone::engine::replace_file;
 use crate::TimeStamp;
 
 /// The name of the file. It contains the timestamp as a decimal number.
-const FILE: &str = "timestamp";
+const FILE_NAME: &str = "timestamp";
 
 /// The minimum difference between the saved timestamp and the next one to save, in milliseconds.
 const SAVE_INTERVAL_MS: u64 = 2_000;
 
 /// The largest timestamp that the scheduler gave to this store, and the saved one.
 pub(super) struct LastTimestamp {
-    store: u64,
-    data: PathBuf,
+    store_id: u64,
+    data_dir: PathBuf,
     largest: TimeStamp,
     saved: TimeStamp,
 }
@@ -40,7 +40,7 @@ impl LastTimestamp {
     /// Reads the timestamp that an earlier run of the store has saved in its data directory. An
     /// invalid file counts as missing, because the other stores have theirs.
     pub(super) fn load(data: PathBuf, store: u64) -> LastTimestamp {
-        let path = data.join(FILE);
+        let path = data.join(FILE_NAME);
         let saved = match fs::read_to_string(&path).map(|text| text.trim().parse().ok()) {
             Ok(Some(saved)) => TimeStamp::new(saved),
             Err(error) if error.kind() == io::ErrorKind::NotFound => TimeStamp::ZERO,
@@ -49,7 +49,7 @@ impl LastTimestamp {
                 TimeStamp::ZERO
             }
         };
-        LastTimestamp { store, data, largest: saved, saved }
+        LastTimestamp { store_id: store, data_dir: data, largest: saved, saved }
     }
 
     /// Reports the timestamp to the scheduler. If a report is lost, the next one follows a second
@@ -58,13 +58,13 @@ impl LastTimestamp {
         let physical = self.largest.physical().cast_signed();
         let logical = (self.largest.get() % (1 << 18)).cast_signed();
         let request = SyncMaxTsRequest {
-            header: Some(RequestHeader { sender_id: self.store, ..pd.header() }),
+            header: Some(RequestHeader { sender_id: self.store_id, ..pd.header() }),
             max_ts: Some(Timestamp { physical, logical, suffix_bits: 0 }),
         };
         match pd.call(async |client| client.sync_max_ts(request).await).await {
             Ok(_) => {}
             Err(PdError::Refused(error)) => {
-                let file = self.data.join(FILE);
+                let file = self.data_dir.join(FILE_NAME);
                 tracing::warn!(why = error.message, file = %file.display(), "the scheduler refused this store's largest timestamp");
             }
             Err(error) => tracing::debug!(%error, "cannot reach our scheduler"),
@@ -78,7 +78,7 @@ impl LastTimestamp {
         if self.largest.physical() < self.saved.physical() + SAVE_INTERVAL_MS {
             return;
         }
-        let (path, largest) = (self.data.join(FILE), self.largest);
+        let (path, largest) = (self.data_dir.join(FILE_NAME), self.largest);
         let text = largest.get().to_string();
         let saving = tokio::task::spawn_blocking(move || replace_file(&path, text.as_bytes()));
         match saving.await {

@@ -35,7 +35,7 @@ pub(super) struct Leaderships {
     concurrency: Concurrency,
     // A mutex, because the loop writes and tasks read. It is held for a few map operations.
     state: Arc<Mutex<State>>,
-    begun: Arc<Notify>,
+    new_leadership: Arc<Notify>,
 }
 
 #[derive(Default)]
@@ -43,13 +43,13 @@ struct State {
     led: BTreeMap<u64, PeerView>,
     /// The regions that wait for a timestamp, with the term of the new leadership. At most one
     /// entry per region.
-    fresh: BTreeMap<u64, u64>,
+    terms_awaiting_timestamp: BTreeMap<u64, u64>,
 }
 
 impl Leaderships {
     /// Creates an empty list. Changes of leadership are reported to `concurrency`.
     pub(super) fn new(concurrency: Concurrency) -> Self {
-        Leaderships { concurrency, state: Arc::default(), begun: Arc::default() }
+        Leaderships { concurrency, state: Arc::default(), new_leadership: Arc::default() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -80,8 +80,8 @@ impl Leaderships {
     pub(super) async fn synchronise(self, pd: Pd, stop: Stop) {
         let forever = async {
             loop {
-                self.begun.notified().await;
-                let fresh = std::mem::take(&mut self.state().fresh);
+                self.new_leadership.notified().await;
+                let fresh = std::mem::take(&mut self.state().terms_awaiting_timestamp);
                 // The timestamp is requested now, after all these leaderships have begun.
                 let ts = loop {
                     match self.catch_up(&pd).await {
@@ -117,8 +117,8 @@ impl PeerObserver for Leaderships {
         // This comes first. `synchronise` may take a fresh region at any moment, and it would never
         // sync that region again after a late `unsync`.
         self.concurrency.unsync(region.id, view.term);
-        state.fresh.insert(region.id, view.term);
-        self.begun.notify_one();
+        state.terms_awaiting_timestamp.insert(region.id, view.term);
+        self.new_leadership.notify_one();
     }
 }
 

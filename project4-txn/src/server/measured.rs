@@ -18,7 +18,7 @@ use tonic::codegen::{BoxFuture, Service, http};
 pub const CALLS: &str = "tikv_grpc_msg_duration_seconds";
 
 /// The paths of the calls and their labels. Calls that read come first, then calls that write.
-const READS: [(&str, &str); 12] = [
+const READ_CALLS: [(&str, &str); 12] = [
     ("/tikvpb.Tikv/RawGet", "raw_get"),
     ("/tikvpb.Tikv/RawBatchGet", "raw_batch_get"),
     ("/tikvpb.Tikv/RawGetKeyTTL", "raw_get_key_ttl"),
@@ -32,7 +32,7 @@ const READS: [(&str, &str); 12] = [
     ("/tikvpb.Tikv/KvBufferBatchGet", "kv_buffer_batch_get"),
     ("/tikvpb.Tikv/MvccGetByKey", "mvcc_get_by_key"),
 ];
-const WRITES: [(&str, &str); 21] = [
+const WRITE_CALLS: [(&str, &str); 21] = [
     ("/tikvpb.Tikv/RawPut", "raw_put"),
     ("/tikvpb.Tikv/RawBatchPut", "raw_batch_put"),
     ("/tikvpb.Tikv/RawDelete", "raw_delete"),
@@ -61,12 +61,12 @@ const LOCK_WAIT_INFO_CALL: (&str, &str) = ("/tikvpb.Tikv/GetLockWaitInfo", "get_
 
 /// Returns true if calls with this label may write.
 pub fn writes(label: &str) -> bool {
-    WRITES.iter().any(|(_, name)| *name == label)
+    WRITE_CALLS.iter().any(|(_, name)| *name == label)
 }
 
 /// Returns true if calls with this label only read.
 pub fn reads(label: &str) -> bool {
-    READS.iter().any(|(_, name)| *name == label)
+    READ_CALLS.iter().any(|(_, name)| *name == label)
 }
 
 /// Creates the metric and registers it.
@@ -120,7 +120,7 @@ pub(super) fn time_command(times: &HistogramVec, command: &Cmd) -> Option<Histog
 #[derive(Clone)]
 pub(super) struct Measured<S> {
     pub(super) service: S,
-    pub(super) times: HistogramVec,
+    pub(super) call_seconds: HistogramVec,
 }
 
 impl<S: Clients> Service<http::Request<Body>> for Measured<S> {
@@ -134,12 +134,12 @@ impl<S: Clients> Service<http::Request<Body>> for Measured<S> {
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let path = request.uri().path();
-        let known = READS
+        let known = READ_CALLS
             .iter()
-            .chain(&WRITES)
+            .chain(&WRITE_CALLS)
             .chain([&LOCK_WAIT_INFO_CALL])
             .find(|(known, _)| *known == path);
-        let times = known.map(|(_, label)| self.times.with_label_values(&[*label]));
+        let times = known.map(|(_, label)| self.call_seconds.with_label_values(&[*label]));
         let answer = self.service.call(request);
         let Some(times) = times else { return Box::pin(answer) };
         Box::pin(async move {

@@ -88,7 +88,9 @@ impl<R> Portions<R> {
     /// Returns the handlers for the next call.
     fn next<S: Storage<Reader = R>>(&self, txn: &TxnApi<S>) -> TxnApi<Portion<S>> {
         let (opened, earlier) = (self.reader.clone(), lock(&self.reader).clone());
-        txn.over(|storage| Arc::new(Portion { storage, earlier, opened }))
+        txn.over(|storage| {
+            Arc::new(Portion { storage, earlier_reader: earlier, opened_reader: opened })
+        })
     }
 }
 
@@ -96,8 +98,8 @@ impl<R> Portions<R> {
 struct Portion<S: Storage> {
     storage: Arc<S>,
     /// The reader of the earlier calls, if there were any.
-    earlier: Option<Shared<S::Reader>>,
-    opened: Shared<Option<Shared<S::Reader>>>,
+    earlier_reader: Option<Shared<S::Reader>>,
+    opened_reader: Shared<Option<Shared<S::Reader>>>,
 }
 
 impl<S: Storage> Storage for Portion<S> {
@@ -108,12 +110,12 @@ impl<S: Storage> Storage for Portion<S> {
     }
 
     async fn reader(&self, context: &Context) -> standalone::Result<Self::Reader> {
-        if let Some(reader) = self.earlier.clone() {
-            return Ok(SharedReader { reader, continues: true });
+        if let Some(reader) = self.earlier_reader.clone() {
+            return Ok(SharedReader { reader, is_after_first_portion: true });
         }
         let reader = Arc::new(Mutex::new(self.storage.reader(context).await?));
-        *lock(&self.opened) = Some(reader.clone());
-        Ok(SharedReader { reader, continues: false })
+        *lock(&self.opened_reader) = Some(reader.clone());
+        Ok(SharedReader { reader, is_after_first_portion: false })
     }
 }
 
@@ -122,7 +124,7 @@ impl<S: Storage> Storage for Portion<S> {
 struct SharedReader<R> {
     reader: Shared<R>,
     /// True after the first portion. A scan then starts at a key that this reader has returned.
-    continues: bool,
+    is_after_first_portion: bool,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -144,7 +146,11 @@ impl<R: StorageReader> StorageReader for SharedReader<R> {
     }
 
     fn check_start(&self, range: &KeyRange, direction: Direction) -> standalone::Result<()> {
-        if self.continues { Ok(()) } else { lock(&self.reader).check_start(range, direction) }
+        if self.is_after_first_portion {
+            Ok(())
+        } else {
+            lock(&self.reader).check_start(range, direction)
+        }
     }
 
     fn term(&self) -> u64 {

@@ -65,7 +65,7 @@ pub struct TxnService<S> {
     /// The calls about regions. `None` for a store without regions.
     regions: Option<Arc<Regions>>,
     tracker: Option<Tracker>,
-    times: Option<HistogramVec>,
+    call_seconds: Option<HistogramVec>,
     stop: Stop,
 }
 
@@ -76,7 +76,7 @@ impl<S> Clone for TxnService<S> {
             txn: self.txn.clone(),
             regions: self.regions.clone(),
             tracker: self.tracker.clone(),
-            times: self.times.clone(),
+            call_seconds: self.call_seconds.clone(),
             stop: self.stop.clone(),
         }
     }
@@ -85,7 +85,14 @@ impl<S> Clone for TxnService<S> {
 impl<S: Storage> TxnService<S> {
     /// Creates the service from these handlers. Its streams end at `stop`.
     pub fn new(raw: TikvService<S>, txn: TxnApi<S>, stop: Stop) -> Self {
-        TxnService { raw: Arc::new(raw), txn, regions: None, tracker: None, times: None, stop }
+        TxnService {
+            raw: Arc::new(raw),
+            txn,
+            regions: None,
+            tracker: None,
+            call_seconds: None,
+            stop,
+        }
     }
 
     /// Adds the calls about regions.
@@ -103,7 +110,7 @@ impl<S: Storage> TxnService<S> {
     /// Adds the metric for the commands of streams.
     #[must_use]
     pub(super) fn with_metric(self, times: HistogramVec) -> Self {
-        TxnService { times: Some(times), ..self }
+        TxnService { call_seconds: Some(times), ..self }
     }
 
     /// Returns handlers for reads, which see only the records that change a value.
@@ -471,7 +478,8 @@ macro_rules! commands {
             }
 
             async fn run_in(&self, command: Cmd, call: Call) -> Result<Answered, Status> {
-                let _timer = self.times.as_ref().and_then(|times| time_command(times, &command));
+                let _timer =
+                    self.call_seconds.as_ref().and_then(|times| time_command(times, &command));
                 match command {
                     $(Cmd::$command(request) => {
                         let answer = self.$call(call.request(request)).await?;

@@ -30,20 +30,20 @@ const MAX_COUNTED_LOCKS_PER_REGION: u32 = 256;
 /// Access to the state of a running store. Clones refer to the same store.
 #[derive(Clone)]
 pub struct Watch {
-    pub(super) store: u64,
+    pub(super) store_id: u64,
     pub(super) stop: Stop,
     pub(super) registry: Registry,
     pub(super) inputs: Inputs,
     pub(super) leaderships: Leaderships,
     pub(super) txn: TxnApi<Tracked<RaftStorage<Inputs>>>,
     /// A mutex, because several users may look at once. It is locked only to copy the value.
-    pub(super) counted: Arc<Mutex<Option<(Instant, u64)>>>,
+    pub(super) last_lock_count: Arc<Mutex<Option<(Instant, u64)>>>,
 }
 
 impl Watch {
     /// Returns the id of the store.
     pub fn store(&self) -> u64 {
-        self.store
+        self.store_id
     }
 
     /// Returns the signal that the store is stopping.
@@ -71,7 +71,7 @@ impl Watch {
         if Part::Transactions.require().is_err() {
             return 0;
         }
-        let known = *self.counted.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = *self.last_lock_count.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((at, count)) = known
             && at.elapsed() < MAX_LOCK_COUNT_AGE
         {
@@ -98,7 +98,7 @@ impl Watch {
             });
             count += over.count() as u64;
         }
-        *self.counted.lock().unwrap_or_else(PoisonError::into_inner) =
+        *self.last_lock_count.lock().unwrap_or_else(PoisonError::into_inner) =
             Some((Instant::now(), count));
         count
     }

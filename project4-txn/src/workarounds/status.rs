@@ -32,13 +32,13 @@ const MAX_REMEMBERED_TXNS: usize = 4096;
 #[derive(Clone, Default)]
 pub(crate) struct FirstAsked {
     // A mutex, because handlers run on several threads. It is held for map operations only.
-    times: Arc<Mutex<BTreeMap<u64, u64>>>,
+    millis_by_start_ts: Arc<Mutex<BTreeMap<u64, u64>>>,
 }
 
 impl FirstAsked {
     /// Notes a question at the time `now`, and returns the time of the first one.
     fn note(&self, start_ts: u64, now: u64) -> u64 {
-        let mut times = self.times.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut times = self.millis_by_start_ts.lock().unwrap_or_else(PoisonError::into_inner);
         if times.len() >= MAX_REMEMBERED_TXNS && !times.contains_key(&start_ts) {
             let oldest = times.iter().min_by_key(|(_, time)| **time).map(|(txn, _)| *txn);
             times.remove(&oldest.unwrap_or_default());

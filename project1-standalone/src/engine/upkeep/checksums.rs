@@ -46,11 +46,11 @@ pub(in crate::engine) struct Checksums {
 
 #[derive(Debug, Default)]
 struct Known {
-    by_block: Vec<u32>,
+    block_checksums: Vec<u32>,
     /// The checksum of the last header.
     header_checksum: u32,
     /// The blocks that were written since then.
-    changed: Vec<Entry>,
+    changed_since_header: Vec<Entry>,
 }
 
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -114,15 +114,15 @@ impl Checksums {
     pub(super) fn written(&self, offset: u64, bytes: &[u8]) {
         for (block, checksum) in blocks(offset, bytes) {
             let mut known = lock(&self.known);
-            *slot(&mut known.by_block, block) = checksum;
-            known.changed.push((block, checksum));
+            *slot(&mut known.block_checksums, block) = checksum;
+            known.changed_since_header.push((block, checksum));
         }
     }
 
     /// Forgets the blocks beyond the file's new length.
     pub(super) fn resized(&self, len: u64) {
         let blocks = usize::try_from(len / BLOCK_BYTES as u64).unwrap_or(usize::MAX);
-        lock(&self.known).by_block.truncate(blocks);
+        lock(&self.known).block_checksums.truncate(blocks);
     }
 
     /// Checks the bytes that were read at `offset`.
@@ -132,7 +132,7 @@ impl Checksums {
     pub(super) fn verify(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let is_damaged = |&(block, found): &Entry| {
             let mut known = lock(&self.known);
-            let known = slot(&mut known.by_block, block);
+            let known = slot(&mut known.block_checksums, block);
             if *known == UNKNOWN_CHECKSUM {
                 *known = found;
             }
@@ -170,7 +170,7 @@ impl Checksums {
             return None;
         }
         let entries = saved::load(&self.path, of_header(&first))?;
-        let by_block = &mut lock(&self.known).by_block;
+        let by_block = &mut lock(&self.known).block_checksums;
         for (block, checksum) in entries {
             if u64::from(block) * (BLOCK_BYTES as u64) < len {
                 *slot(by_block, block) = checksum;
@@ -205,8 +205,9 @@ impl Checksums {
 
     fn save_all(&self, saved: &mut SavedChecksums) {
         let known = lock(&self.known);
-        let all =
-            (0..).zip(known.by_block.iter().copied()).filter(|&(_, sum)| sum != UNKNOWN_CHECKSUM);
+        let all = (0..)
+            .zip(known.block_checksums.iter().copied())
+            .filter(|&(_, sum)| sum != UNKNOWN_CHECKSUM);
         let (header, all): (_, Vec<_>) = (known.header_checksum, all.collect());
         // Readers must not wait for the disk.
         drop(known);
@@ -217,7 +218,8 @@ impl Checksums {
     pub(super) fn before_header(&self, header: &[u8]) {
         let (mut saved, header) = (lock(&self.saved), of_header(header));
         let mut known = lock(&self.known);
-        let (changed, blocks) = (mem::take(&mut known.changed), known.by_block.len());
+        let (changed, blocks) =
+            (mem::take(&mut known.changed_since_header), known.block_checksums.len());
         drop(known);
         match &mut *saved {
             Some(saved) if self.is_large() => {

@@ -45,7 +45,7 @@ pub(super) struct Shared {
 pub(super) struct Current {
     pub db: redb::Database,
     /// Counts the database's snapshots and cursors: each has a clone.
-    pub readers: Arc<()>,
+    pub reader_token: Arc<()>,
     /// The checksums of its file, if it has one.
     pub checksums: Option<Arc<checksums::Checksums>>,
 }

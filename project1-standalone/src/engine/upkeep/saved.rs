@@ -24,7 +24,7 @@ use super::replace::replace_file;
 pub(super) type Entry = (u32, u32);
 
 /// The file is replaced when it has this many words for each block of the database.
-const WORDS_PER_BLOCK: usize = 16;
+const MAX_WORDS_PER_BLOCK: usize = 16;
 
 /// The file of one database.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub(super) struct SavedChecksums {
     /// `None` if the file does not have all changes so far.
     file: Option<File>,
     /// The length of the file in numbers of four bytes.
-    words: usize,
+    file_words: usize,
 }
 
 fn path_of(database: &Path) -> PathBuf {
@@ -74,18 +74,18 @@ pub(super) fn load(database: &Path, header: u32) -> Option<Vec<Entry>> {
 impl SavedChecksums {
     /// Returns the file for a database. It is not touched yet.
     pub(super) fn of(database: &Path) -> Self {
-        SavedChecksums { path: path_of(database), file: None, words: 0 }
+        SavedChecksums { path: path_of(database), file: None, file_words: 0 }
     }
 
     /// Returns true if [`SavedChecksums::replace`] must come before the next frame.
     pub(super) fn is_due(&self, blocks: usize) -> bool {
-        self.file.is_none() || self.words > blocks.saturating_mul(WORDS_PER_BLOCK)
+        self.file.is_none() || self.file_words > blocks.saturating_mul(MAX_WORDS_PER_BLOCK)
     }
 
     /// Replaces the file with one frame that has all blocks.
     pub(super) fn replace(&mut self, header: u32, all: &[Entry]) {
         let frame = frame(header, all);
-        (self.file, self.words) = (None, frame.len() / 4);
+        (self.file, self.file_words) = (None, frame.len() / 4);
         let opened = |()| File::options().append(true).open(&self.path);
         self.file = replace_file(&self.path, &frame).and_then(opened).ok();
     }
@@ -93,7 +93,7 @@ impl SavedChecksums {
     /// Appends a frame, and syncs it.
     pub(super) fn append(&mut self, header: u32, changed: &[Entry]) {
         let frame = frame(header, changed);
-        self.words += frame.len() / 4;
+        self.file_words += frame.len() / 4;
         self.file.take_if(|file| file.write_all(&frame).and_then(|()| file.sync_data()).is_err());
     }
 

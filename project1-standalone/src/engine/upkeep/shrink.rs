@@ -32,7 +32,7 @@ pub(super) const PIECE_BYTES: u64 = 256 << 10;
 
 /// A file is wasteful if it is longer than this many bytes plus three times its used pages. The
 /// factor must exceed two, because redb doubles a full file.
-const SPARE_BYTES: u64 = 16 << 20;
+const TOLERATED_WASTE_BYTES: u64 = 16 << 20;
 
 /// A file is measured after this many checks even if it has lost no keys, because its values may
 /// have become shorter.
@@ -63,11 +63,11 @@ fn failed(error: impl ToString) -> Error {
 #[derive(Debug, Default)]
 pub struct WasteCheck {
     /// The largest number of keys since the last measurement.
-    most_keys: u64,
+    peak_key_count: u64,
     /// The number of checks until the next measurement.
     checks_to_skip: u32,
     /// True if the last check found the file wasteful.
-    wasteful: bool,
+    was_wasteful: bool,
 }
 
 impl WasteCheck {
@@ -83,15 +83,21 @@ impl WasteCheck {
         let view = engine.snapshot()?;
         let tables = engine.cfs.iter().map(|cf| view.table(cf)).collect::<Result<Vec<_>>>()?;
         let keys = tables.iter().map(|table| table.len().map_err(failed)).sum::<Result<u64>>()?;
-        self.most_keys = self.most_keys.max(keys);
+        self.peak_key_count = self.peak_key_count.max(keys);
         self.checks_to_skip = self.checks_to_skip.saturating_sub(1);
-        if len <= SPARE_BYTES || (self.checks_to_skip > 0 && keys >= self.most_keys / 4 * 3) {
+        if len <= TOLERATED_WASTE_BYTES
+            || (self.checks_to_skip > 0 && keys >= self.peak_key_count / 4 * 3)
+        {
             return Ok(false);
         }
-        let wasteful = len > SPARE_BYTES + 3 * engine.used_bytes()?;
-        let twice = wasteful && self.wasteful;
+        let wasteful = len > TOLERATED_WASTE_BYTES + 3 * engine.used_bytes()?;
+        let twice = wasteful && self.was_wasteful;
         let skip = if wasteful { 0 } else { MAX_SKIPPED_CHECKS };
-        *self = WasteCheck { most_keys: keys, checks_to_skip: skip, wasteful: wasteful && !twice };
+        *self = WasteCheck {
+            peak_key_count: keys,
+            checks_to_skip: skip,
+            was_wasteful: wasteful && !twice,
+        };
         Ok(twice)
     }
 
@@ -146,7 +152,7 @@ impl Engine {
         let _ = fs::remove_file(copy_of(path));
         self.shared.shrinking.store(false, Ordering::Release);
         if let Some(old) = replaced? {
-            while Arc::strong_count(&old.readers) > 1 && pause() {}
+            while Arc::strong_count(&old.reader_token) > 1 && pause() {}
         }
         Ok(())
     }

@@ -33,7 +33,7 @@ use super::{batch, expiry};
 use crate::server::{GrpcService, MAX_REQUEST_LEN};
 
 /// The calls that must not run twice. Their answers repeat each key of the request twice.
-const SPLITS: [&str; 2] = ["/tikvpb.Tikv/SplitRegion", "/pdpb.PD/SplitRegions"];
+const SPLIT_METHOD_PATHS: [&str; 2] = ["/tikvpb.Tikv/SplitRegion", "/pdpb.PD/SplitRegions"];
 
 /// A service whose requests are checked before they are decoded.
 #[derive(Clone)]
@@ -55,7 +55,7 @@ impl<S: GrpcService> Service<http::Request<Body>> for Admission<S> {
             return Box::pin(self.0.call(request));
         };
         let budget = Budget::of(request.extensions());
-        if method.streams {
+        if method.is_streaming {
             let request = request.map(|body| checked_stream(body, method.request, budget));
             return Box::pin(self.0.call(request));
         }
@@ -98,7 +98,7 @@ async fn unary<S: GrpcService>(
     }
     let weight = weigh(shape, &message).await?;
     // With a length that no answer reaches, the first answer always fits.
-    let covered = if SPLITS.contains(&head.uri.path()) { usize::MAX / 2 } else { len };
+    let covered = if SPLIT_METHOD_PATHS.contains(&head.uri.path()) { usize::MAX / 2 } else { len };
     let admitted = budget.admit(received, covered, weight).await;
     let warning = about_health(head.uri.path()).then(expiry::warning).flatten();
     let answer = admitted.run(move |call| {

@@ -31,20 +31,20 @@ const MAX_LONG_CALLS: usize = 64;
 /// The number of scans that may read at the same moment, unless the machine has more cores.
 const MIN_SCAN_PERMITS: usize = 4;
 
-static TURNS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(MAX_LONG_CALLS));
+static LONG_CALL_PERMITS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(MAX_LONG_CALLS));
 
-static READING: LazyLock<Semaphore> = LazyLock::new(|| {
+static SCAN_PERMITS: LazyLock<Semaphore> = LazyLock::new(|| {
     Semaphore::new(thread::available_parallelism().map_or(1, NonZero::get).max(MIN_SCAN_PERMITS))
 });
 
 tokio::task_local! {
     /// Set inside the futures that [`on_blocking_thread`] runs.
-    static APART: ();
+    static ON_BLOCKING_THREAD: ();
 }
 
 /// Returns true if the caller already runs on a separate thread.
 pub(super) fn is_blocking_thread() -> bool {
-    APART.try_with(|()| ()).is_ok()
+    ON_BLOCKING_THREAD.try_with(|()| ()).is_ok()
 }
 
 /// Runs a long call on a thread for blocking work. Call it on a tokio runtime.
@@ -61,10 +61,10 @@ pub async fn on_blocking_thread<T: Send + 'static>(
     if is_blocking_thread() {
         return Ok(read.await);
     }
-    let turn = TURNS.acquire().await;
+    let turn = LONG_CALL_PERMITS.acquire().await;
     let runtime = Handle::current();
     let done = tokio::task::spawn_blocking(move || {
-        let done = runtime.block_on(APART.scope((), read));
+        let done = runtime.block_on(ON_BLOCKING_THREAD.scope((), read));
         drop(turn);
         done
     });
@@ -79,7 +79,7 @@ pub async fn on_blocking_thread<T: Send + 'static>(
 pub(super) async fn few_at_once<T>(read: impl Future<Output = T>) -> T {
     let mut read = pin!(read);
     loop {
-        let reading = READING.acquire().await;
+        let reading = SCAN_PERMITS.acquire().await;
         if let Poll::Ready(done) = poll_fn(|cx| Poll::Ready(read.as_mut().poll(cx))).await {
             return done;
         }

@@ -60,9 +60,9 @@ const SMALL_ANSWER_BYTES: usize = 16 << 10;
 pub struct Budget(Arc<Accounts>);
 
 struct Accounts {
-    received: Arc<Semaphore>,
-    decoded: Arc<Semaphore>,
-    answers: Arc<Semaphore>,
+    received_bytes: Arc<Semaphore>,
+    decoded_weight: Arc<Semaphore>,
+    answer_bytes: Arc<Semaphore>,
 }
 
 /// Returns the permits for these bytes. More than an account has counts as the whole account.
@@ -79,7 +79,11 @@ impl Budget {
         let [received, decoded, answers] =
             [MAX_RECEIVED_BYTES, MAX_DECODED_WEIGHT, MAX_UNSENT_ANSWER_BYTES]
                 .map(|bytes| Arc::new(Semaphore::new(bytes)));
-        Budget(Arc::new(Accounts { received, decoded, answers }))
+        Budget(Arc::new(Accounts {
+            received_bytes: received,
+            decoded_weight: decoded,
+            answer_bytes: answers,
+        }))
     }
 
     /// Returns the budget of a request's connection. A request that did not come through a
@@ -95,7 +99,7 @@ impl Budget {
     /// Unavailable, if there is no room.
     pub(super) fn try_receive(&self, len: usize) -> Result<Permit, Status> {
         let needed = permits(len, MAX_RECEIVED_BYTES);
-        self.0.received.clone().try_acquire_many_owned(needed).map_err(|_| {
+        self.0.received_bytes.clone().try_acquire_many_owned(needed).map_err(|_| {
             Status::unavailable(format!(
                 "this connection has over {MAX_RECEIVED_BYTES} bytes of requests in progress: wait \
                  for their answers, or use more connections"
@@ -105,7 +109,7 @@ impl Budget {
 
     /// Waits for room for `len` bytes of requests.
     pub(super) async fn receive(&self, len: usize) -> Permit {
-        wait_for(&self.0.received, permits(len, MAX_RECEIVED_BYTES)).await
+        wait_for(&self.0.received_bytes, permits(len, MAX_RECEIVED_BYTES)).await
     }
 
     /// Waits until a request of `len` bytes may be decoded. `received` is its room, which it may
@@ -116,11 +120,13 @@ impl Budget {
         len: usize,
         weight: Weight,
     ) -> Admitted {
-        let decoded =
-            wait_for(&self.0.decoded, permits(weight.bytes + CALL_WEIGHT, MAX_DECODED_WEIGHT))
-                .await;
+        let decoded = wait_for(
+            &self.0.decoded_weight,
+            permits(weight.bytes + CALL_WEIGHT, MAX_DECODED_WEIGHT),
+        )
+        .await;
         Admitted(Arc::new(Share {
-            answers: self.0.answers.clone(),
+            answer_bytes: self.0.answer_bytes.clone(),
             free_bytes: len + SMALL_ANSWER_BYTES,
             is_long: weight.is_long(),
             answer: Mutex::default(),
@@ -131,8 +137,8 @@ impl Budget {
 
 /// The part of a budget that one call holds.
 struct Share {
-    answers: Arc<Semaphore>,
-    /// The length up to which the answer does not draw on `answers`.
+    answer_bytes: Arc<Semaphore>,
+    /// The length up to which the answer does not draw on `answer_bytes`.
     free_bytes: usize,
     is_long: bool,
     answer: Mutex<Answer>,
@@ -146,7 +152,7 @@ struct Answer {
     /// The room that this attempt needed and did not get.
     missed_bytes: Option<usize>,
     /// Encoded fields that follow the handler's answer; see [`Pairs`](crate::server::Pairs).
-    appended: Vec<Bytes>,
+    appended_fields: Vec<Bytes>,
 }
 
 impl Share {
@@ -163,7 +169,9 @@ impl Share {
         let mut answer = self.answer();
         let more = needed.saturating_sub(answer.room.as_ref().map_or(0, Permit::num_permits));
         match (
-            self.answers.clone().try_acquire_many_owned(permits(more, MAX_UNSENT_ANSWER_BYTES)),
+            self.answer_bytes
+                .clone()
+                .try_acquire_many_owned(permits(more, MAX_UNSENT_ANSWER_BYTES)),
             &mut answer.room,
         ) {
             (Ok(more), Some(room)) => room.merge(more),
@@ -192,7 +200,7 @@ impl Admitted {
             let (share, encoded) = (self.0.clone(), attempt(Call(Some(self.0.clone()))));
             let parts = async move {
                 let mut parts = vec![encoded.await?];
-                parts.append(&mut share.answer().appended);
+                parts.append(&mut share.answer().appended_fields);
                 let fits = share.make_room(parts.iter().map(Bytes::len).sum());
                 Ok(if fits { parts } else { Vec::new() })
             };
@@ -213,7 +221,7 @@ impl Admitted {
             drop((parts, room));
             // A scan may need more than it had read. Doubling bounds the work that is repeated.
             let room =
-                wait_for(&self.0.answers, permits(2 * missed, MAX_UNSENT_ANSWER_BYTES)).await;
+                wait_for(&self.0.answer_bytes, permits(2 * missed, MAX_UNSENT_ANSWER_BYTES)).await;
             self.0.answer().room = Some(room);
         }
     }
@@ -305,7 +313,7 @@ impl Call {
     /// Sets the encoded fields that are sent after those of the handler's answer.
     pub(super) fn append(&self, fields: Vec<Bytes>) {
         if let Some(share) = &self.0 {
-            share.answer().appended = fields;
+            share.answer().appended_fields = fields;
         }
     }
 }

@@ -10,7 +10,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use webpki::{ALL_VERIFICATION_ALGS, EndEntityCert, Error, KeyUsage, anchor_from_trusted_cert};
 
 /// The kinds of keys that the library can use.
-const KINDS: &str = "RSA with 2048 to 4096 bits, P-256, P-384 or Ed25519";
+const SUPPORTED_KEY_KINDS: &str = "RSA with 2048 to 4096 bits, P-256, P-384 or Ed25519";
 
 /// Checks that a PEM file has the certificate of an authority.
 ///
@@ -45,7 +45,7 @@ pub(super) fn check_key(pem: &[u8]) -> Result<(), String> {
         return Err("its key is encrypted: remove the passphrase with `openssl pkey`".into());
     }
     let key = PrivateKeyDer::from_pem_slice(pem).map_err(|_| "it contains no private key")?;
-    any_supported_type(&key).map(drop).map_err(|_| format!("its key is not {KINDS}"))
+    any_supported_type(&key).map(drop).map_err(|_| format!("its key is not {SUPPORTED_KEY_KINDS}"))
 }
 
 /// Checks the PEM file `cert` against the authorities in `ca`. With a `host`, it must also be valid
@@ -76,7 +76,10 @@ pub(super) fn verify(ca: &[u8], cert: &[u8], host: Option<&str>) -> Result<(), S
             }
             Error::UnsupportedSignatureAlgorithmContext(_)
             | Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => {
-                format!("has an unsupported signature: sign it with SHA-256, and with {KINDS}")
+                format!(
+                    "has an unsupported signature: sign it with SHA-256, and with \
+                     {SUPPORTED_KEY_KINDS}"
+                )
             }
             other => format!("cannot be used ({other})"),
         })

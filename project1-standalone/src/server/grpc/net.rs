@@ -44,7 +44,7 @@ const _: () = assert!(
 
 /// The maximum number of calls and streams in progress on one connection, as in TiKV. A client
 /// delays further ones by itself.
-const MAX_CALLS: u32 = 1024;
+const MAX_CALLS_PER_CONNECTION: u32 = 1024;
 
 /// The pause after a connection could not be accepted.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -150,7 +150,7 @@ impl Listener {
             .accept_http1(false)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            .max_concurrent_streams(MAX_CALLS)
+            .max_concurrent_streams(MAX_CALLS_PER_CONNECTION)
             .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
             .serve_with_incoming_shutdown(service, incoming, stop.clone().stopped());
         let too_late = async {

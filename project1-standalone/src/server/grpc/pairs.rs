@@ -28,7 +28,7 @@ pub struct Pairs {
     /// The pairs of a call that does not come from a connection.
     decoded: Vec<KvPair>,
     /// The encoded length of all pairs, at most [`MAX_ANSWER_LEN`].
-    len: usize,
+    encoded_bytes: usize,
 }
 
 impl Pairs {
@@ -38,7 +38,13 @@ impl Pairs {
 
     /// Starts the answer of a call.
     pub fn new(call: Call) -> Pairs {
-        Pairs { call, chunks: Vec::new(), open_chunk: Vec::new(), decoded: Vec::new(), len: 0 }
+        Pairs {
+            call,
+            chunks: Vec::new(),
+            open_chunk: Vec::new(),
+            decoded: Vec::new(),
+            encoded_bytes: 0,
+        }
     }
 
     /// Adds the next portion.
@@ -48,11 +54,11 @@ impl Pairs {
     /// handler returns the error in both cases.
     pub fn add(&mut self, mut portion: Vec<KvPair>) -> Result<()> {
         let len = message::encoded_len_repeated(PAIRS_FIELD_NUMBER, &portion);
-        self.len += len;
-        if self.len > MAX_ANSWER_LEN {
+        self.encoded_bytes += len;
+        if self.encoded_bytes > MAX_ANSWER_LEN {
             return Err(Error::AnswerTooLarge { limit: MAX_ANSWER_LEN });
         }
-        self.call.make_room(self.len)?;
+        self.call.make_room(self.encoded_bytes)?;
         if !self.call.is_on_the_wire() {
             self.decoded.append(&mut portion);
             return Ok(());

@@ -16,8 +16,8 @@ use tonic::transport::{Error, Server};
 use crate::server::with_causes;
 
 /// The end of each error about the files.
-const RECIPE: &str = "See \"Encrypted connections\" in docs/src/clients.md for the commands that \
-                      create all three files";
+const CERTIFICATE_ADVICE: &str = "See \"Encrypted connections\" in docs/src/clients.md for the \
+    commands that create all three files";
 
 /// The flags for encrypted connections. They have PD's names. Give all of them, or none.
 #[derive(Debug, Default, Clone, PartialEq, Eq, clap::Args)]
@@ -94,7 +94,7 @@ impl SecurityFlags {
             let security = Security(Some(Arc::new(Pem { ca: ca?, cert: cert?, key: key? })));
             security.check().map(|()| security)
         };
-        read().map_err(|flaw| format!("{flaw}. {RECIPE}"))
+        read().map_err(|flaw| format!("{flaw}. {CERTIFICATE_ADVICE}"))
     }
 }
 
@@ -146,8 +146,9 @@ impl Security {
             (Some(Pem { ca, cert, .. }), host) => {
                 let verified = super::certificate::verify(&ca.bytes, &cert.bytes, host);
                 let path = cert.path.display();
-                verified
-                    .map_err(|flaw| format!("the certificate in `cert` ({path}) {flaw}. {RECIPE}"))
+                verified.map_err(|flaw| {
+                    format!("the certificate in `cert` ({path}) {flaw}. {CERTIFICATE_ADVICE}")
+                })
             }
             _ => Ok(()),
         }
@@ -165,9 +166,9 @@ impl Security {
     /// Logs a warning if a server without encryption can be reached from other machines. A process
     /// logs it once, however many servers it has.
     pub(super) fn warn_if_open(&self, addr: std::net::SocketAddr) {
-        static WARNED: Once = Once::new();
+        static UNENCRYPTED_WARNING: Once = Once::new();
         if !self.is_on() && !addr.ip().is_loopback() {
-            WARNED.call_once(|| {
+            UNENCRYPTED_WARNING.call_once(|| {
                 tracing::warn!(
                     %addr,
                     "connections are not encrypted, and everyone who reaches this address can read \

@@ -29,7 +29,7 @@ pub struct Socket {
     stream: TcpStream,
     next_check: Pin<Box<Sleep>>,
     /// True if bytes have arrived. Before that, our own greeting is not a sign of life.
-    has_spoken: bool,
+    has_received_bytes: bool,
     /// True if bytes have passed since the last check.
     was_active: bool,
 }
@@ -38,7 +38,7 @@ impl Socket {
     /// Wraps a connection that was just accepted. Call this on a tokio runtime.
     pub fn new(stream: TcpStream) -> Socket {
         let next_check = Box::pin(sleep(FIRST_BYTE_TIMEOUT));
-        Socket { stream, next_check, has_spoken: false, was_active: false }
+        Socket { stream, next_check, has_received_bytes: false, was_active: false }
     }
 }
 
@@ -58,12 +58,12 @@ impl AsyncRead for Socket {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         if let Poll::Ready(read) = Pin::new(&mut self.stream).poll_read(context, buffer) {
-            (self.has_spoken, self.was_active) = (true, true);
+            (self.has_received_bytes, self.was_active) = (true, true);
             return Poll::Ready(read);
         }
         loop {
             ready!(self.next_check.as_mut().poll(context));
-            if !(self.has_spoken && self.was_active) {
+            if !(self.has_received_bytes && self.was_active) {
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
             }
             self.was_active = false;

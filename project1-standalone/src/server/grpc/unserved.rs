@@ -20,10 +20,10 @@ use tonic::{Code, Status};
 use crate::server::GrpcService;
 
 /// The text in the handlers that tonic generates for methods that a server leaves out.
-const GENERATED: &str = "Not yet implemented";
+const DEFAULT_HANDLER_TEXT: &str = "Not yet implemented";
 
 /// Methods that Go clients call but do not need. They are logged as information, not as a warning.
-const OPTIONAL: [&str; 3] = [
+const OPTIONAL_METHODS: [&str; 3] = [
     "/pdpb.PD/GetClusterInfo",
     "/resource_manager.ResourceManager/AcquireTokenBuckets",
     "/tikvpb.Tikv/GetStoreSafeTS",
@@ -46,13 +46,13 @@ pub struct Named<S> {
 struct Log {
     addr: SocketAddr,
     /// The methods that were logged, at most [`MAX_LOGGED_METHODS`].
-    seen: Mutex<BTreeSet<String>>,
+    logged_methods: Mutex<BTreeSet<String>>,
 }
 
 impl<S> Named<S> {
     /// Wraps the service at `addr`. The address appears in the log.
     pub fn new(service: S, addr: SocketAddr) -> Self {
-        Named { service, log: Arc::new(Log { addr, seen: Mutex::default() }) }
+        Named { service, log: Arc::new(Log { addr, logged_methods: Mutex::default() }) }
     }
 }
 
@@ -85,8 +85,8 @@ impl<S: GrpcService> Service<http::Request<Body>> for Named<S> {
 
 impl Log {
     fn once(&self, path: String, text: &str) {
-        let optional = OPTIONAL.contains(&&path[..]);
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let optional = OPTIONAL_METHODS.contains(&&path[..]);
+        let mut seen = self.logged_methods.lock().unwrap_or_else(PoisonError::into_inner);
         if seen.len() == MAX_LOGGED_METHODS || !seen.insert(path) {
             return;
         }
@@ -103,7 +103,8 @@ impl Log {
 fn is_unserved(answer: &http::Response<Body>) -> bool {
     let status = Status::from_header_map(answer.headers());
     status.is_some_and(|status| {
-        status.code() == Code::Unimplemented && ["", GENERATED].contains(&status.message())
+        status.code() == Code::Unimplemented
+            && ["", DEFAULT_HANDLER_TEXT].contains(&status.message())
     })
 }
 
@@ -114,7 +115,7 @@ fn explain(path: &str) -> String {
         "/tikvpb.Tikv/KvGet" | "/tikvpb.Tikv/KvPrewrite" | "/tikvpb.Tikv/KvPessimisticLock" => {
             ": for transactions start `tinykv`, the server of project 4"
         }
-        _ if OPTIONAL.contains(&path) => ": clients go on without it",
+        _ if OPTIONAL_METHODS.contains(&path) => ": clients go on without it",
         "/keyspacepb.Keyspace/LoadKeyspace" => ": open the client without a keyspace",
         _ => "",
     };

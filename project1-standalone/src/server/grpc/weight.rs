@@ -40,7 +40,7 @@ const LONG_NAME_BYTES: usize = 2 * MAX_KEY_LEN;
 const LONG_NAME_WEIGHT_FACTOR: usize = 16;
 
 /// The deepest nesting of messages. prost has the same limit.
-const MAX_DEPTH: usize = 100;
+const MAX_NESTING_DEPTH: usize = 100;
 
 /// Returns the weight of one item of a list in `message`, in bytes.
 fn item_weight(message: &str, field: &FieldDescriptorProto) -> usize {
@@ -70,7 +70,7 @@ pub(super) struct Shape(usize);
 pub(super) struct Method {
     pub(super) request: Shape,
     /// True if the requests or the answers are a stream.
-    pub(super) streams: bool,
+    pub(super) is_streaming: bool,
 }
 
 /// A field that has a weight, or that may contain such a field.
@@ -127,7 +127,10 @@ static SCHEMA: LazyLock<Schema> = LazyLock::new(|| {
             for method in &service.method {
                 let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
                 let streams = method.client_streaming() || method.server_streaming();
-                methods.insert(path, Method { request: shapes[method.input_type()], streams });
+                methods.insert(
+                    path,
+                    Method { request: shapes[method.input_type()], is_streaming: streams },
+                );
             }
         }
     }
@@ -163,7 +166,7 @@ pub(super) fn command() -> Shape {
 pub(super) struct Weight {
     /// The sum over all items, at most [`MAX_WEIGHT`].
     pub(super) bytes: usize,
-    fields: usize,
+    field_count: usize,
 }
 
 /// The reason why a walk ended early.
@@ -177,12 +180,12 @@ enum Halt {
 impl Weight {
     /// Returns true if the request has more than [`MAX_FIELDS_OF_SHORT_REQUEST`] fields.
     pub(super) fn is_long(self) -> bool {
-        self.fields > MAX_FIELDS_OF_SHORT_REQUEST
+        self.field_count > MAX_FIELDS_OF_SHORT_REQUEST
     }
 
     fn of(shape: Shape, message: &[u8], max_fields: usize) -> Result<Weight, Halt> {
         let mut weight = Weight::default();
-        weight.add(shape, message, max_fields, MAX_DEPTH).map(|()| weight)
+        weight.add(shape, message, max_fields, MAX_NESTING_DEPTH).map(|()| weight)
     }
 
     fn add(
@@ -220,11 +223,11 @@ impl Weight {
             }
             let weight = field.map_or(0, |field| field.weight);
             self.bytes = self.bytes.saturating_add(items.saturating_mul(weight));
-            self.fields += items.max(1);
+            self.field_count += items.max(1);
             if self.bytes > MAX_WEIGHT {
                 return Err(Halt::TooHeavy);
             }
-            if self.fields > max_fields {
+            if self.field_count > max_fields {
                 return Err(Halt::TooManyFields);
             }
         }

@@ -26,16 +26,16 @@ pub(super) struct Incoming {
     body: Body,
     chunk: Bytes,
     /// The number of bytes that were read or skipped.
-    position: u64,
+    consumed_bytes: u64,
 }
 
 impl Incoming {
     pub(super) fn new(body: Body) -> Incoming {
-        Incoming { body, chunk: Bytes::new(), position: 0 }
+        Incoming { body, chunk: Bytes::new(), consumed_bytes: 0 }
     }
 
     pub(super) fn position(&self) -> u64 {
-        self.position
+        self.consumed_bytes
     }
 
     /// Waits for more bytes. Returns true if the body has ended instead.
@@ -53,7 +53,7 @@ impl Incoming {
             return Err(Status::internal("the request ends inside a message"));
         }
         let len = wanted.min(self.chunk.len());
-        self.position += len as u64;
+        self.consumed_bytes += len as u64;
         Ok(len)
     }
 

@@ -253,7 +253,7 @@ fn a_record_in_the_middle_is_named_by_its_offset() {
     let work = work(&[(100, true), (100, true), (100, true)], false);
     let mut bytes = work.disk.killed();
     let journal =
-        Journal { file: Box::new(Disk::default()), len: LEN, epoch: 1, end: 0, failure: None };
+        Journal { file: Box::new(Disk::default()), len: LEN, epoch: 1, end: 0, sync_error: None };
     let second = journal.record(&batch(1, 100)).len();
     bytes[second + 50] ^= 1;
     let said = work.open(bytes, true).unwrap_err().to_string();

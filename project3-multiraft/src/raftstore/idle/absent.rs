@@ -37,12 +37,12 @@ impl<N: MembershipNode> MultiStore<N> {
             && node.transferee().is_none();
 
         let Some(replica) = self.replicas.get_mut(&region) else { return };
-        replica.sleep.without = if may_sleep { absent } else { Vec::new() };
+        replica.sleep.absent_members = if may_sleep { absent } else { Vec::new() };
         if !may_sleep {
             return;
         }
-        if replica.sleep.agreed.is_none() {
-            replica.sleep.agreed = Some(BTreeSet::new());
+        if replica.sleep.agreed_members.is_none() {
+            replica.sleep.agreed_members = Some(BTreeSet::new());
             self.tell_members(region, ExtraMessageType::MsgHibernateRequest);
         }
         self.sleep_if_agreed(region);

@@ -19,7 +19,7 @@ const MAX_TIMED_PROPOSALS: usize = 1024;
 /// its proposal.
 #[derive(Default)]
 pub(super) struct Commits {
-    open: BTreeMap<u64, (u64, VecDeque<(u64, Instant)>)>,
+    uncommitted_by_region: BTreeMap<u64, (u64, VecDeque<(u64, Instant)>)>,
 }
 
 impl Commits {
@@ -30,7 +30,7 @@ impl Commits {
         if !status.is_leader() {
             return;
         }
-        let (term, places) = self.open.entry(region).or_default();
+        let (term, places) = self.uncommitted_by_region.entry(region).or_default();
         if *term != status.term {
             (*term, *places) = (status.term, VecDeque::new());
         }
@@ -43,7 +43,7 @@ impl Commits {
 
     /// Observes the time of all proposals that are committed after a round.
     pub(super) fn look(&mut self, store: &Store, took: &Histogram) {
-        self.open.retain(|region, (term, places)| {
+        self.uncommitted_by_region.retain(|region, (term, places)| {
             let Some(peer) = store.peer(*region) else { return false };
             let status = peer.status();
             if !status.is_leader() || status.term != *term {

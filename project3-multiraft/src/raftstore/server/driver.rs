@@ -31,7 +31,7 @@ use crate::raftstore::split_check::measure_raw;
 use crate::raftstore::{Effect, Job, JobDone, PeerReport, Store};
 
 /// Ticks between two updates of the counts, and between two checks of the invariants.
-const TOLD_TICKS: u64 = 10;
+const COUNTS_INTERVAL_TICKS: u64 = 10;
 
 /// The inputs that only a store with many regions has.
 #[derive(Debug)]
@@ -57,13 +57,13 @@ pub type Inputs = server::Inputs<Order>;
 pub(super) struct Counts {
     pub(super) regions: usize,
     pub(super) leaders: usize,
-    pub(super) asleep: usize,
-    pub(super) waiting: usize,
+    pub(super) sleeping_regions: usize,
+    pub(super) waiting_requests: usize,
     /// The snapshots that are being sent.
     pub(super) sending_snapshots: usize,
     pub(super) is_stuck: bool,
     pub(super) is_overloaded: bool,
-    pub(super) level: Option<Shortage>,
+    pub(super) shortage: Option<Shortage>,
     /// The reserve of disk space, in bytes.
     pub(super) reserve_bytes: u64,
     /// A region that is too large but has no key to split at.
@@ -102,8 +102,11 @@ impl Driver {
         metrics: &Metrics,
         is_raw_only: bool,
     ) -> Result<Executor<Job, Stores>> {
-        let (apply, flush, metrics) =
-            (metrics.apply.clone(), metrics.flush.clone(), metrics.clone());
+        let (apply, flush, metrics) = (
+            metrics.data_commit_seconds.clone(),
+            metrics.data_sync_seconds.clone(),
+            metrics.clone(),
+        );
         let run = move |job: &Job, kv: &Engine| match job {
             Job::SplitCheck { region, split_bytes } if is_raw_only => {
                 JobDone::Measured(region.clone(), measure_raw(kv, region, *split_bytes))
@@ -123,7 +126,7 @@ impl Driver {
     fn run(job: &Job, kv: &Engine, metrics: &Metrics) -> JobDone {
         match job {
             Job::Build { .. } => {
-                let timer = metrics.build.start_timer();
+                let timer = metrics.snapshot_build_seconds.start_timer();
                 let done = job.run(kv);
                 timer.observe_duration();
                 failpoints::reached("region_gen_snap");
@@ -134,7 +137,7 @@ impl Driver {
                 failpoints::reached("region_apply_snap");
                 let done = job.run(kv);
                 #[expect(clippy::cast_precision_loss)] // far below 2^52 bytes
-                metrics.snapshot_size.observe(install.bytes as f64);
+                metrics.snapshot_bytes.observe(install.bytes as f64);
                 metrics.snapshot("applying", -1);
                 done
             }
@@ -151,7 +154,7 @@ impl Driver {
         }
         self.tick_space();
         let duties = self.stopping.is_stopped().then(|| self.store.hand_over_all());
-        if duties.is_some() || self.store.upkeep.clock.ticks.is_multiple_of(TOLD_TICKS) {
+        if duties.is_some() || self.store.upkeep.clock.ticks.is_multiple_of(COUNTS_INTERVAL_TICKS) {
             self.count(sending, duties);
         }
         Ok(())
@@ -168,8 +171,8 @@ impl Driver {
         let took = began.elapsed().as_micros().try_into().unwrap_or(0);
         // A tick leaves each awake region busy.
         let (regions, awake) = (self.store.replicas.len(), self.store.busy.len());
-        self.pace.record(Tick { began: now, took, regions, awake });
-        if self.store.ticks.is_multiple_of(TOLD_TICKS) {
+        self.pace.record(Tick { began: now, took, regions, awake_regions: awake });
+        if self.store.ticks.is_multiple_of(COUNTS_INTERVAL_TICKS) {
             self.store.check_invariants();
         }
         Ok(())
@@ -184,14 +187,14 @@ impl Driver {
         if std::mem::replace(&mut self.had_reader, has_reader) && !has_reader {
             self.store.sync_again();
         }
-        let mut progress = Progress::DONE;
+        let mut progress = Progress::NOTHING_PENDING;
         if room.is_tight {
             self.store.save_space(self.space.log_budget());
             let is_writing = self.store.is_writing_data() || self.store.logging().next().is_some();
             progress = Progress {
                 // Writes wait for a whole scan, but not for a whole count, which reads all regions.
                 is_busy: is_scanning || is_writing,
-                logs_proposal: self.store.logging().any(|status| status.is_leader()),
+                has_unlogged_proposal: self.store.logging().any(|status| status.is_leader()),
                 is_synced: !has_reader && self.store.is_synced(),
                 awaits_majority: self.store.awaits_majority(),
             };
@@ -210,23 +213,23 @@ impl Driver {
 
     fn count(&self, sending: usize, duties: Option<usize>) {
         let (waiting, is_stuck) = (self.store.waiting(), self.executor.is_stuck());
-        self.metrics.stuck.set(is_stuck.into());
-        let snapshots = self.metrics.snapshots.with_label_values(&["sending"]);
+        self.metrics.is_stuck.set(is_stuck.into());
+        let snapshots = self.metrics.snapshots_in_transit.with_label_values(&["sending"]);
         snapshots.set(i64::try_from(sending).unwrap_or(i64::MAX));
         let mut counts = Counts {
-            waiting,
+            waiting_requests: waiting,
             sending_snapshots: sending,
             is_stuck,
             dependent_regions: duties,
             ..Counts::default()
         };
         counts.is_overloaded = self.pace.is_overloaded();
-        self.metrics.overloaded.set(counts.is_overloaded.into());
-        counts.level = self.space.room.level;
+        self.metrics.is_overloaded.set(counts.is_overloaded.into());
+        counts.shortage = self.space.room.shortage;
         counts.reserve_bytes = self.space.reserve_bytes;
-        self.metrics.short.set(counts.level.is_some().into());
-        if let Some(available) = self.space.available {
-            self.metrics.size.with_label_values(&["available"]).set(available.cast_signed());
+        self.metrics.is_short_of_space.set(counts.shortage.is_some().into());
+        if let Some(available) = self.space.available_bytes {
+            self.metrics.disk_bytes.with_label_values(&["available"]).set(available.cast_signed());
         }
         counts.unsplittable_region_id = self.store.unsplittable();
         let held = self.store.peers().filter(|(_, peer)| peer.node().storage().holds_snapshot());
@@ -234,7 +237,7 @@ impl Driver {
         for (region, peer) in self.store.peers() {
             counts.regions += 1;
             counts.leaders += usize::from(peer.status().is_leader());
-            counts.asleep += usize::from(self.store.sleeps(region));
+            counts.sleeping_regions += usize::from(self.store.sleeps(region));
         }
         self.counts.send_replace(counts);
     }
@@ -242,7 +245,7 @@ impl Driver {
     /// Carries out an effect. Returns true if the effect was a write of the data and is complete.
     fn carry_out(&mut self, effect: Effect, idle: bool) -> Result<bool> {
         if let Some(kind) = kind(&effect) {
-            self.metrics.ready.with_label_values(&[kind]).inc();
+            self.metrics.effects_by_kind.with_label_values(&[kind]).inc();
         }
         let Some(action) = effect.into_action(|message| self.reports.tell(message)) else {
             return Ok(false);
@@ -265,7 +268,7 @@ impl Driver {
                 let began = Instant::now();
                 let done = self.executor.carry_out(action, idle)?;
                 if done {
-                    self.metrics.apply.observe(began.elapsed().as_secs_f64());
+                    self.metrics.data_commit_seconds.observe(began.elapsed().as_secs_f64());
                 }
                 return Ok(done);
             }
@@ -330,7 +333,7 @@ impl Driven for Driver {
                 self.store.snapshot_sent(region, to, arrived);
             }
             Input::Request(request, since) => {
-                self.metrics.propose.observe(since.elapsed().as_secs_f64());
+                self.metrics.propose_wait_seconds.observe(since.elapsed().as_secs_f64());
                 let (kind, region) = about(&request);
                 if let Request::Write(write, _) = &request {
                     self.intake.propose(write);
@@ -374,11 +377,11 @@ impl Driven for Driver {
         loop {
             let effects = self.store.poll()?;
             if effects.is_empty() && !self.store.has_work() {
-                self.commits.look(&self.store, &self.metrics.commit);
+                self.commits.look(&self.store, &self.metrics.proposal_commit_seconds);
                 return Ok(());
             }
             #[expect(clippy::cast_precision_loss)] // a round has less than 2^52 effects
-            self.metrics.round.observe(effects.len() as f64);
+            self.metrics.effects_per_round.observe(effects.len() as f64);
             let mut written = false;
             for effect in effects {
                 written |= self.carry_out(effect, idle)?;

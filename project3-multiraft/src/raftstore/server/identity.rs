@@ -38,14 +38,14 @@ use crate::raftstore::raw_splits::RAW_ONLY;
 
 /// The store's id, and its initial regions.
 pub(super) struct Identity {
-    pub(super) store: u64,
+    pub(super) store_id: u64,
     /// The first regions of a cluster that begins on this store. Ignored if the disk is already in
     /// use.
-    pub(super) first: Vec<Region>,
+    pub(super) first_regions: Vec<Region>,
 }
 
 /// The name of the file that stores the id.
-pub(super) const FILE: &str = "identity";
+pub(super) const FILE_NAME: &str = "identity";
 
 /// Steps 1 and 2: reads the store's id, or gets a new one. Bootstraps the cluster if no other store
 /// has done so.
@@ -58,7 +58,7 @@ pub(super) async fn identify(data: &DataDir, pd: &Pd) -> Result<Identity, AnyErr
     let lost = |error: raftkv::Error| advise(path, error);
     let has_data = path.join(STORE).exists();
     if has_data {
-        data.require(&[FILE]).map_err(|e| lost(e.into()))?;
+        data.require(&[FILE_NAME]).map_err(|e| lost(e.into()))?;
     }
     let known = match read(path).map_err(lost)? {
         Some(known) => known,
@@ -84,7 +84,7 @@ pub(super) async fn identify(data: &DataDir, pd: &Pd) -> Result<Identity, AnyErr
         data.require(&[STORE]).map_err(|e| lost(e.into()))?;
     }
     let first = bootstrap(&known, pd).await?;
-    Ok(Identity { store, first: first.into_iter().collect() })
+    Ok(Identity { store_id: store, first_regions: first.into_iter().collect() })
 }
 
 /// Returns the store's address at the scheduler, or `None` if the scheduler does not know the store.
@@ -157,7 +157,7 @@ async fn draw(data: &Path, pd: &Pd) -> Result<BootstrapRequest, AnyError> {
     };
     let store = Some(Store { id, labels: labels(pd), ..Default::default() });
     let known = BootstrapRequest { header: Some(pd.header()), store, region };
-    replace_file(&data.join(FILE), &known.encode_to_vec())?;
+    replace_file(&data.join(FILE_NAME), &known.encode_to_vec())?;
     Ok(known)
 }
 
@@ -166,7 +166,7 @@ async fn draw(data: &Path, pd: &Pd) -> Result<BootstrapRequest, AnyError> {
 /// # Errors
 /// The file cannot be read, or is damaged.
 pub(super) fn read(data: &Path) -> raftkv::Result<Option<BootstrapRequest>> {
-    let path = data.join(FILE);
+    let path = data.join(FILE_NAME);
     if !path.exists() {
         return Ok(None);
     }

@@ -40,7 +40,7 @@ use raftkv::storage::{Shortage, removed_locks};
 use raftkv::{RegionId, StoreId, cmd};
 
 /// The space that a write may take for each of its keys, in bytes.
-const PAGE_BYTES: u64 = 4 << 10;
+const DISK_BYTES_PER_WRITTEN_KEY: u64 = 4 << 10;
 
 /// The bytes of a write are stored twice: in the log, and in the data.
 const DISK_BYTES_PER_WRITTEN_BYTE: u64 = 2;
@@ -49,10 +49,10 @@ const DISK_BYTES_PER_WRITTEN_BYTE: u64 = 2;
 const MIN_PENDING_LIMIT_BYTES: u64 = 256 << 10;
 
 /// The longest wait with an idle disk, in ticks. A region without a majority applies no writes.
-const SYNC_TICKS: u64 = 20;
+const MAX_IDLE_WAIT_TICKS: u64 = 20;
 
 /// Ticks between two attempts to follow the ignored leaders.
-const RETRY_TICKS: u64 = 100;
+const IGNORED_LEADER_RETRY_TICKS: u64 = 100;
 
 /// The disk space that a snapshot needs for each of its bytes. It is staged and then installed, and
 /// pages may be half empty.
@@ -64,12 +64,12 @@ const SPACE_RESERVATION_TICKS: u64 = 40;
 /// The space on a store's disk, as it was last measured.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Room {
-    pub(super) level: Option<Shortage>,
+    pub(super) shortage: Option<Shortage>,
     /// True if a burst could use up the disk, so that the pages of writes must be counted. That can
     /// be so without a level, because the operator may have chosen a small reserve.
     pub(super) is_tight: bool,
     /// The bytes that the disk has left above the margin.
-    pub(super) bytes: u64,
+    pub(super) bytes_above_margin: u64,
     /// The size of the free pages that count as space, in bytes.
     pub(super) reusable_bytes: u64,
 }
@@ -82,7 +82,7 @@ pub(super) struct Progress {
     pub(super) is_busy: bool,
     /// True if a proposal of this store is not in its own log yet. It then waits for the disk, and
     /// will be committed even if that takes long.
-    pub(super) logs_proposal: bool,
+    pub(super) has_unlogged_proposal: bool,
     /// True if they are in the data's file and their old pages are free, except for those that may
     /// still wait for another follower.
     pub(super) is_synced: bool,
@@ -92,8 +92,12 @@ pub(super) struct Progress {
 
 impl Progress {
     /// The progress of a store that has nothing to wait for.
-    pub(super) const DONE: Progress =
-        Progress { is_busy: false, logs_proposal: false, is_synced: true, awaits_majority: false };
+    pub(super) const NOTHING_PENDING: Progress = Progress {
+        is_busy: false,
+        has_unlogged_proposal: false,
+        is_synced: true,
+        awaits_majority: false,
+    };
 }
 
 /// The writes that a store has accepted, but may not have on its disk yet.
@@ -108,12 +112,12 @@ pub(super) struct Intake {
     /// The last tick at which writes did not have to wait, or waited for the disk.
     last_open_tick: u64,
     /// The leaders whose entries were dropped.
-    ignored: BTreeSet<(RegionId, StoreId)>,
+    ignored_leaders: BTreeSet<(RegionId, StoreId)>,
     /// The space for each arriving snapshot, and the tick of its last part, by region and index.
-    reserved_space: BTreeMap<(RegionId, u64), (u64, u64)>,
+    snapshot_reservations: BTreeMap<(RegionId, u64), (u64, u64)>,
     /// The regions whose snapshots were dropped since the last attempt, so that each is logged
     /// once.
-    dropped: BTreeSet<RegionId>,
+    regions_with_dropped_snapshots: BTreeSet<RegionId>,
 }
 
 impl Intake {
@@ -125,7 +129,7 @@ impl Intake {
     pub(super) fn tick(&mut self, room: Room, progress: Progress) {
         self.ticks += 1;
         self.room = room;
-        let has_given_up = self.ticks - self.last_open_tick >= SYNC_TICKS;
+        let has_given_up = self.ticks - self.last_open_tick >= MAX_IDLE_WAIT_TICKS;
         if !progress.awaits_majority || has_given_up {
             self.pending_bytes =
                 self.pending_bytes.saturating_add(std::mem::take(&mut self.proposed_bytes));
@@ -134,14 +138,16 @@ impl Intake {
             self.pending_bytes = 0;
         }
         // Other leaders can keep the disk busy forever, unless their entries wait, too.
-        let waits_for_disk = progress.logs_proposal || (progress.is_busy && self.delays_entries());
+        let waits_for_disk =
+            progress.has_unlogged_proposal || (progress.is_busy && self.delays_entries());
         if waits_for_disk || !self.delays_writes() {
             self.last_open_tick = self.ticks;
         }
-        self.reserved_space.retain(|_, (_, last)| self.ticks - *last < SPACE_RESERVATION_TICKS);
-        if self.ticks.is_multiple_of(RETRY_TICKS) {
-            self.ignored.clear();
-            self.dropped.clear();
+        self.snapshot_reservations
+            .retain(|_, (_, last)| self.ticks - *last < SPACE_RESERVATION_TICKS);
+        if self.ticks.is_multiple_of(IGNORED_LEADER_RETRY_TICKS) {
+            self.ignored_leaders.clear();
+            self.regions_with_dropped_snapshots.clear();
         }
     }
 
@@ -157,7 +163,7 @@ impl Intake {
 
     /// Returns the space that accepted writes may take before further ones wait, in bytes.
     fn limit(&self) -> u64 {
-        MIN_PENDING_LIMIT_BYTES.max(self.room.bytes / 4)
+        MIN_PENDING_LIMIT_BYTES.max(self.room.bytes_above_margin / 4)
     }
 
     /// Counts a client's write that this store is about to propose.
@@ -172,16 +178,20 @@ impl Intake {
     /// Returns the size of the pages that a write may copy.
     fn page_bytes(&self, requests: &[Request]) -> u64 {
         let has_range = requests.iter().any(|request| request.delete_range.is_some());
-        if has_range { self.room.bytes } else { PAGE_BYTES * requests.len() as u64 }
+        if has_range {
+            self.room.bytes_above_margin
+        } else {
+            DISK_BYTES_PER_WRITTEN_KEY * requests.len() as u64
+        }
     }
 
     /// Counts the entries of a message. Returns false if the message must be dropped.
     pub(super) fn admits(&mut self, message: &RaftMessage) -> bool {
         let entries = message.message.as_ref().map_or(&[][..], |message| &message.entries);
-        if self.room.level == Some(Shortage::Full) {
+        if self.room.shortage == Some(Shortage::Full) {
             let sender = (message.region_id, message.from_peer.map_or(0, |from| from.store_id));
-            if self.ignored.contains(&sender) || !entries.iter().all(passes_when_full) {
-                self.ignored.insert(sender);
+            if self.ignored_leaders.contains(&sender) || !entries.iter().all(passes_when_full) {
+                self.ignored_leaders.insert(sender);
                 return false;
             }
         }
@@ -208,15 +218,18 @@ impl Intake {
         let bytes = files.iter().map(|file| file.size).fold(0, u64::saturating_add);
         let (id, need) =
             ((region, metadata.index), bytes.saturating_mul(DISK_BYTES_PER_SNAPSHOT_BYTE));
-        let claimed =
-            self.reserved_space.values().map(|claim| claim.0).fold(need, u64::saturating_add);
-        let fits = self.reserved_space.contains_key(&id)
-            || claimed <= self.room.bytes + self.room.reusable_bytes;
-        if fits && self.room.level != Some(Shortage::Full) {
-            self.reserved_space.insert(id, (need, self.ticks));
+        let claimed = self
+            .snapshot_reservations
+            .values()
+            .map(|claim| claim.0)
+            .fold(need, u64::saturating_add);
+        let fits = self.snapshot_reservations.contains_key(&id)
+            || claimed <= self.room.bytes_above_margin + self.room.reusable_bytes;
+        if fits && self.room.shortage != Some(Shortage::Full) {
+            self.snapshot_reservations.insert(id, (need, self.ticks));
             return true;
         }
-        if self.dropped.insert(region) {
+        if self.regions_with_dropped_snapshots.insert(region) {
             tracing::warn!(region, bytes, "the disk has no room for a snapshot: free some space");
         }
         false

@@ -45,7 +45,7 @@ const SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
 const NEW_SCHEDULER_SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The file in which a store keeps its scheduler's [`Roster`]. An invalid one counts as missing.
-const FILE: &str = "schedulers.json";
+const ROSTER_FILE: &str = "schedulers.json";
 
 /// The pause if there is a single scheduler, which may get more members.
 const SINGLE_MEMBER_SEARCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -66,19 +66,19 @@ type Answer = (String, GetMembersResponse);
 #[derive(Default)]
 pub(super) struct Members {
     clients: BTreeMap<String, PdClient<Channel>>,
-    given: BTreeSet<String>,
+    given_addresses: BTreeSet<String>,
     security: Security,
     /// The cluster's id, from the store's directory or from the first leader.
     cluster_id: Option<u64>,
     /// The members of the scheduler in use, and the address at which its leader has answered.
     roster: Roster,
-    leader: String,
+    leader_address: String,
     /// The addresses at which the wrong member, or one of another cluster, has sent the last answer.
-    misdirected: BTreeSet<String>,
-    /// True if the connection to `leader` is newer than the one that the callers have.
+    misdirected_addresses: BTreeSet<String>,
+    /// True if the connection to `leader_address` is newer than the one that the callers have.
     has_redialled: bool,
-    /// The path of [`FILE`], on a store.
-    file: Option<PathBuf>,
+    /// The path of [`ROSTER_FILE`], on a store.
+    roster_file: Option<PathBuf>,
 }
 
 fn bare(url: &str) -> &str {
@@ -119,8 +119,11 @@ impl Members {
     /// Prepares connections to these addresses, which have commas between them.
     pub(super) fn new(addresses: &str, security: &Security) -> Result<Members, Error> {
         let given: BTreeSet<String> = addresses.split(',').map(|url| bare(url).into()).collect();
-        let mut members =
-            Members { given: given.clone(), security: security.clone(), ..Members::default() };
+        let mut members = Members {
+            given_addresses: given.clone(),
+            security: security.clone(),
+            ..Members::default()
+        };
         given.iter().try_for_each(|address| members.connect(address))?;
         Ok(members)
     }
@@ -133,7 +136,8 @@ impl Members {
         let record = Record::load(data).unwrap_or_default();
         let last = known.store.and_then(|store| record.stores.get(&store.id));
         let stays = self.cluster_id.is_some() && last.is_none_or(|last| last.address == address);
-        let saved = std::fs::read(self.file.insert(data.join(FILE))).ok().filter(|_| stays);
+        let saved =
+            std::fs::read(self.roster_file.insert(data.join(ROSTER_FILE))).ok().filter(|_| stays);
         self.roster = serde_json::from_slice(&saved.unwrap_or_default()).unwrap_or_default();
         self.connect_all(self.roster.clone());
     }
@@ -163,14 +167,14 @@ impl Members {
             }
             Err(status) if status.code() == Code::NotFound => status.message().to_owned(),
             _ => {
-                self.misdirected.remove(address);
+                self.misdirected_addresses.remove(address);
                 return;
             }
         };
-        if self.misdirected.insert(address.to_owned()) {
+        if self.misdirected_addresses.insert(address.to_owned()) {
             tracing::warn!(address, error, "{OTHER_MEMBER}");
         }
-        self.has_redialled |= self.connect(address).is_ok() && address == self.leader;
+        self.has_redialled |= self.connect(address).is_ok() && address == self.leader_address;
     }
 
     fn is_ours(&self, answer: &GetMembersResponse) -> bool {
@@ -194,13 +198,13 @@ impl Members {
         let (mut ours, foreign): (Vec<_>, Vec<_>) =
             answers.into_iter().partition(|(_, answer)| self.is_ours(answer));
         let is_foreign = |given| foreign.iter().any(|(address, _)| address == given);
-        if self.leader.is_empty() && self.given.iter().all(is_foreign) {
+        if self.leader_address.is_empty() && self.given_addresses.iter().all(is_foreign) {
             let (address, answer) = foreign[0].clone();
             return Ok(((address.clone(), self.clients[&address].clone()), answer));
         }
         let stays = is_electing || ours.iter().any(|(_, answer)| self.is_in_use(answer));
         // A single scheduler may answer at several addresses.
-        ours.sort_by_key(|(address, _)| *address != self.leader);
+        ours.sort_by_key(|(address, _)| *address != self.leader_address);
         let chosen = ours.iter().find(|next| leads(next) && (!stays || self.is_in_use(&next.1)));
         let (address, answer) = chosen.ok_or(error)?.clone();
         let roster = roster_of(&answer);
@@ -213,28 +217,29 @@ impl Members {
                     rival.0,
                     cluster_of(&rival.1)
                 )));
-            } else if stays && self.file.is_some() && leads(rival) {
+            } else if stays && self.roster_file.is_some() && leads(rival) {
                 // The next search tries again.
                 let _ = timeout(SEARCH_TIMEOUT, self.stop_rival(&rival.0, &address)).await;
             }
         }
         if !stays {
             // The previous scheduler may come back.
-            self.given.extend(self.roster.iter().map(|(_, address)| address.clone()));
+            self.given_addresses.extend(self.roster.iter().map(|(_, address)| address.clone()));
         }
         self.clients.retain(|known, _| {
-            *known == address || self.given.contains(known) || lists(&roster, known)
+            *known == address || self.given_addresses.contains(known) || lists(&roster, known)
         });
-        if let Some(file) = self.file.clone().filter(|_| roster != self.roster) {
+        if let Some(file) = self.roster_file.clone().filter(|_| roster != self.roster) {
             let text = serde_json::json!(roster).to_string();
             if let Ok(Err(error)) =
                 spawn_blocking(move || replace_file(&file, text.as_bytes())).await
             {
-                tracing::warn!(%error, "cannot save {FILE}: check the disk");
+                tracing::warn!(%error, "cannot save {ROSTER_FILE}: check the disk");
             }
         }
-        (self.cluster_id, self.roster, self.leader) = (Some(cluster_of(&answer)), roster, address);
-        Ok(((self.leader.clone(), self.clients[&self.leader].clone()), answer))
+        (self.cluster_id, self.roster, self.leader_address) =
+            (Some(cluster_of(&answer)), roster, address);
+        Ok(((self.leader_address.clone(), self.clients[&self.leader_address].clone()), answer))
     }
 
     /// Asks all addresses, until only a leader's own members are missing. Returns the answers, an

@@ -31,9 +31,9 @@ const SCHEDULER_CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// answer. Stores that start together wait this long for each other.
 const WITNESS_TIMEOUT: Duration = Duration::from_secs(3);
 
-const STORE: &str = "multiraft-store";
-const CLUSTER: &str = "multiraft-cluster";
-const ADDRESS: &str = "multiraft-address";
+const STORE_METADATA_KEY: &str = "multiraft-store";
+const CLUSTER_METADATA_KEY: &str = "multiraft-cluster";
+const ADDRESS_METADATA_KEY: &str = "multiraft-address";
 
 /// The reason why another process objects to a store's directory.
 pub(super) enum DirectoryConflict {
@@ -47,7 +47,7 @@ pub(super) enum DirectoryConflict {
 /// project 2, stores do not compare disk ids.
 #[derive(Clone)]
 pub(super) struct Stores {
-    pub(super) me: u64,
+    pub(super) own_store_id: u64,
     pub(super) pd: Pd,
     // Needs a lock because each connection has its own task. Never held across an await.
     record: Arc<Mutex<Record>>,
@@ -56,7 +56,7 @@ pub(super) struct Stores {
 impl Stores {
     /// Creates the list for store `me`, from its saved record.
     pub(super) fn new(me: u64, pd: Pd, record: Record) -> Self {
-        Stores { me, pd, record: Arc::new(Mutex::new(record)) }
+        Stores { own_store_id: me, pd, record: Arc::new(Mutex::new(record)) }
     }
 
     pub(super) fn record(&self) -> MutexGuard<'_, Record> {
@@ -107,7 +107,7 @@ impl Stores {
     async fn check_address(&self, store: u64, metadata: &MetadataMap) -> Result<(), Status> {
         // Older releases send no address, and a store that asks about its stamp has not announced
         // one.
-        let claimed = metadata.get(ADDRESS).filter(|_| !metadata.contains_key(STAMP));
+        let claimed = metadata.get(ADDRESS_METADATA_KEY).filter(|_| !metadata.contains_key(STAMP));
         let Some(claimed) = claimed else { return Ok(()) };
         let is_known = self.record().stores.get(&store).is_some_and(|it| *claimed == it.address);
         if is_known || *claimed == self.address_of(store).await? {
@@ -153,23 +153,26 @@ impl Neighbours for Stores {
     }
 
     fn introduce(&self, metadata: &mut MetadataMap) {
-        metadata.insert(STORE, self.me.into());
-        metadata.insert(CLUSTER, self.pd.cluster().into());
-        if let Some(Ok(address)) = self.record().stores.get(&self.me).map(|me| me.address.parse()) {
-            metadata.insert(ADDRESS, address);
+        metadata.insert(STORE_METADATA_KEY, self.own_store_id.into());
+        metadata.insert(CLUSTER_METADATA_KEY, self.pd.cluster().into());
+        if let Some(Ok(address)) =
+            self.record().stores.get(&self.own_store_id).map(|me| me.address.parse())
+        {
+            metadata.insert(ADDRESS_METADATA_KEY, address);
         }
     }
 
     async fn admit(&self, metadata: &MetadataMap) -> Result<u64, Status> {
-        let (Some(store), Some(cluster)) = (number(metadata, STORE), number(metadata, CLUSTER))
+        let (Some(store), Some(cluster)) =
+            (number(metadata, STORE_METADATA_KEY), number(metadata, CLUSTER_METADATA_KEY))
         else {
             let why = "a store must send its id and its cluster's id";
             return Err(Status::unauthenticated(why));
         };
         let own = self.pd.cluster();
         if cluster == own {
-            check_receiver(metadata, self.me)?;
-            if store == self.me {
+            check_receiver(metadata, self.own_store_id)?;
+            if store == self.own_store_id {
                 return Err(Status::already_exists(format!("store {store} is running here")));
             }
             let known = self.record().stamp(store).cast_unsigned();
@@ -186,7 +189,8 @@ impl Neighbours for Stores {
     /// A store's stamp is its clock of a few seconds ago.
     fn confirmed_time(&self) -> UnixSeconds {
         let record = self.record();
-        let others = record.stores.iter().filter(|(id, known)| **id != self.me && !known.removed);
+        let others =
+            record.stores.iter().filter(|(id, known)| **id != self.own_store_id && !known.removed);
         let latest = others.map(|(_, known)| known.stamp / 1_000_000_000).max();
         latest.map_or(UnixSeconds::MAX, |seconds| seconds.try_into().unwrap_or(0))
     }

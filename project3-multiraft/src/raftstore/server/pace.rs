@@ -38,7 +38,7 @@ pub(super) struct Tick {
     pub(super) began: Micros,
     pub(super) took: Micros,
     pub(super) regions: usize,
-    pub(super) awake: usize,
+    pub(super) awake_regions: usize,
 }
 
 /// Decides when the regions get their next tick.
@@ -61,7 +61,7 @@ impl Pace {
         self.is_overloaded
     }
 
-    pub(super) fn record(&mut self, Tick { began, took, regions, awake }: Tick) {
+    pub(super) fn record(&mut self, Tick { began, took, regions, awake_regions: awake }: Tick) {
         // One long tick means nothing: the process may have been paused.
         let cost = took.min(self.last_took);
         self.last_took = took;
@@ -93,7 +93,12 @@ mod tests {
         let mut count = 0;
         for began in (0..200).map(|tick| start + tick * TICK) {
             if pace.is_due(began) {
-                pace.record(Tick { began, took: took(count), regions: 1_000, awake });
+                pace.record(Tick {
+                    began,
+                    took: took(count),
+                    regions: 1_000,
+                    awake_regions: awake,
+                });
                 count += 1;
             }
         }

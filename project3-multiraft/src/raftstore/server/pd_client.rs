@@ -165,7 +165,7 @@ pub(super) async fn live(
             sending_snapshots: sending,
             is_stuck,
             is_overloaded,
-            level,
+            shortage: level,
             reserve_bytes: reserve,
             unsplittable_region_id: unsplittable,
             ..

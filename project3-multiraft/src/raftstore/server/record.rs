@@ -36,7 +36,7 @@ use super::identity;
 use crate::raftstore::raw_splits::RAW_ONLY;
 
 /// The name of the file. It is next to the databases, so that it is copied with them.
-pub(super) const FILE: &str = "cluster.json";
+pub(super) const FILE_NAME: &str = "cluster.json";
 
 /// The name of the metadata in which a store sends the stamp that its directory has.
 pub(crate) const STAMP: &str = "multiraft-stamp";
@@ -72,7 +72,7 @@ pub(crate) struct KnownStore {
 impl Record {
     /// Reads the record in a data directory. Returns an empty one if there is no file.
     pub(super) fn load(data: &Path) -> raftkv::Result<Record> {
-        let path = data.join(STORE).join(FILE);
+        let path = data.join(STORE).join(FILE_NAME);
         match fs::read(&path) {
             Ok(bytes) => Record::decode(&bytes)
                 .map_err(|e| Error::Corrupt(format!("{} is damaged: {e}", path.display()))),
@@ -114,7 +114,7 @@ impl Record {
     pub(super) fn save(&self, data: &Path) -> io::Result<()> {
         let Record { gc_safe_point, stores } = self.clone();
         let saved = Saved { gc_safe_point, stores, checksum: Some(self.checksum()?) };
-        replace_file(&data.join(STORE).join(FILE), &serde_json::to_vec_pretty(&saved)?)
+        replace_file(&data.join(STORE).join(FILE_NAME), &serde_json::to_vec_pretty(&saved)?)
     }
 
     /// Returns the largest known stamp of a store, or 0.
@@ -153,7 +153,7 @@ fn a_changed_byte_is_refused_or_changes_nothing() {
     let known = KnownStore { address: "host:1".into(), stamp: 23, removed: false };
     let record = Record { gc_safe_point: 456, stores: [(7, known)].into() };
     record.save(dir.path()).unwrap();
-    let bytes = fs::read(dir.path().join(STORE).join(FILE)).unwrap();
+    let bytes = fs::read(dir.path().join(STORE).join(FILE_NAME)).unwrap();
     assert_eq!(Record::decode(&bytes).unwrap().gc_safe_point, 456);
     for bit in 0..bytes.len() * 8 {
         let mut damaged = bytes.clone();

@@ -20,7 +20,7 @@ fn removal(store: &str) -> String {
 }
 
 /// The next step after a failure of the disk.
-const CHECK_DISK: &str = "Free some space or repair the disk, then start the store again";
+const DISK_FAILURE_ADVICE: &str = "Free some space or repair the disk, then start the store again";
 
 /// Adds the next step to a network or disk error that occurred during startup.
 pub(super) fn advise_start(data: &Path, error: AnyError) -> AnyError {
@@ -39,7 +39,7 @@ pub(super) fn advise_start(data: &Path, error: AnyError) -> AnyError {
         )
         .into()
     } else if error.is::<std::io::Error>() {
-        format!("cannot write to {}: {error}. {CHECK_DISK}", data.display()).into()
+        format!("cannot write to {}: {error}. {DISK_FAILURE_ADVICE}", data.display()).into()
     } else {
         error
     }
@@ -93,7 +93,7 @@ pub(super) fn advise(data: &Path, error: Error) -> AnyError {
         )
         .into(),
         error @ (Error::Engine(standalone::Error::Io { .. }) | Error::System { .. }) => {
-            format!("{error}. {CHECK_DISK}").into()
+            format!("{error}. {DISK_FAILURE_ADVICE}").into()
         }
         other => other.into(),
     }

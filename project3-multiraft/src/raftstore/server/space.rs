@@ -68,13 +68,13 @@ pub fn way_out_when_full(store: u64) -> String {
 }
 
 /// The stand-in for a disk of unknown size. It exceeds every real disk, but sums do not overflow.
-const ENDLESS: Disk = Disk { capacity: 1 << 62, available: 1 << 62 };
+const UNKNOWN_DISK: Disk = Disk { capacity: 1 << 62, available: 1 << 62 };
 
 /// The default reserve. A small disk keeps a quarter of its size instead.
-const RESERVE_BYTES: u64 = 256 << 20;
+const DEFAULT_RESERVE_BYTES: u64 = 256 << 20;
 
 /// The largest margin. A small disk keeps a sixteenth of its size instead.
-const MARGIN_BYTES: u64 = 16 << 20;
+const MAX_MARGIN_BYTES: u64 = 16 << 20;
 
 /// The time for which a file's copy still counts as free after it has replaced the file. The old
 /// file takes space until its last reader is gone.
@@ -100,22 +100,22 @@ impl Disk {
 
 /// The free space of a store.
 pub(super) struct Space {
-    store: u64,
+    store_id: u64,
     kv: Engine,
     spare: Spare,
     storage: Arc<RaftStorage<Inputs>>,
     /// The operator's choice of a reserve, in bytes.
     configured_reserve_bytes: Option<u64>,
     /// The size of the free pages at the last count, and the time of the next count.
-    counted: (u64, Instant),
+    free_page_bytes_until: (u64, Instant),
     /// True if the free pages count as space.
-    needs_count: bool,
+    counts_free_pages: bool,
     /// A count reads the whole file, so it has a thread.
-    counting: Option<JoinHandle<(u64, Instant)>>,
+    free_page_counter: Option<JoinHandle<(u64, Instant)>>,
     /// The free space without the copy of a shrink, and the time until which it counts.
-    without_copy: (u64, Instant),
+    free_bytes_without_copy_until: (u64, Instant),
     /// The bytes that the file system has left, if it tells.
-    pub(super) available: Option<u64>,
+    pub(super) available_bytes: Option<u64>,
     /// The reserve for the disk's current size, in bytes.
     pub(super) reserve_bytes: u64,
     pub(super) room: Room,
@@ -131,16 +131,16 @@ impl Space {
     ) -> Self {
         let counted = (0, Instant::now());
         let mut space = Space {
-            store,
+            store_id: store,
             kv,
             spare,
             storage,
             configured_reserve_bytes,
-            counted,
-            needs_count: false,
-            counting: None,
-            without_copy: (0, Instant::now()),
-            available: None,
+            free_page_bytes_until: counted,
+            counts_free_pages: false,
+            free_page_counter: None,
+            free_bytes_without_copy_until: (0, Instant::now()),
+            available_bytes: None,
             reserve_bytes: 0,
             room: Room::default(),
         };
@@ -150,13 +150,13 @@ impl Space {
 
     /// Returns true while a thread reads the file to count its free pages.
     pub(super) fn is_counting(&self) -> bool {
-        self.counting.is_some()
+        self.free_page_counter.is_some()
     }
 
     /// Returns the size above which a short store's logs are truncated completely. That costs a
     /// slow member a snapshot, so it begins only at the floor.
     pub(super) fn log_budget(&self) -> u64 {
-        if self.room.level >= Some(Shortage::Floor) { self.reserve_bytes / 8 } else { u64::MAX }
+        if self.room.shortage >= Some(Shortage::Floor) { self.reserve_bytes / 8 } else { u64::MAX }
     }
 
     /// Measures the space, and tells the storage about a change. It does not wait for the disk.
@@ -164,25 +164,26 @@ impl Space {
     pub(super) fn check(&mut self, log_bytes: u64) {
         let Some(path) = self.kv.path() else { return };
         let disk = Disk::measure(path);
-        self.available = disk.map(|disk| disk.available);
-        let Disk { capacity, available } = disk.unwrap_or(ENDLESS);
-        let default_reserve = RESERVE_BYTES.min(capacity / 4);
+        self.available_bytes = disk.map(|disk| disk.available);
+        let Disk { capacity, available } = disk.unwrap_or(UNKNOWN_DISK);
+        let default_reserve = DEFAULT_RESERVE_BYTES.min(capacity / 4);
         self.reserve_bytes = self.configured_reserve_bytes.unwrap_or(default_reserve);
         // Entries may still have to go from the journal into the log's table, and into the data.
         let need = (1 << 20) + 2 * log_bytes + path.metadata().map_or(0, |file| file.len() / 8);
-        let margin = need.min(MARGIN_BYTES).min(capacity / 16);
+        let margin = need.min(MAX_MARGIN_BYTES).min(capacity / 16);
         // A start may use one margin, and the store then needs another to take deletes.
         self.spare.grow(2 * margin, available);
         // A shrink returns its space soon, and ends early if the disk gets full.
         let copy_size = |name: &str| size_on_disk(&path.with_file_name(name));
         if let Some(copy) = copy_size("kv.copy").or_else(|| copy_size("raft.copy")) {
-            self.without_copy = (available + copy, Instant::now() + OLD_FILE_GRACE_PERIOD);
-        } else if self.without_copy.1 <= Instant::now() {
-            self.without_copy.0 = 0;
+            self.free_bytes_without_copy_until =
+                (available + copy, Instant::now() + OLD_FILE_GRACE_PERIOD);
+        } else if self.free_bytes_without_copy_until.1 <= Instant::now() {
+            self.free_bytes_without_copy_until.0 = 0;
         }
-        let free = available.max(self.without_copy.0);
+        let free = available.max(self.free_bytes_without_copy_until.0);
         self.note_count(free);
-        let reusable = self.counted.0 / 2;
+        let reusable = self.free_page_bytes_until.0 / 2;
         let limits = [
             (Shortage::Full, available < margin),
             (Shortage::Floor, free + reusable < self.reserve_bytes / 2),
@@ -191,12 +192,12 @@ impl Space {
         let level = limits.into_iter().find_map(|(level, is_below)| is_below.then_some(level));
         let is_tight = level.is_some() || available < default_reserve;
         let room = Room {
-            level,
+            shortage: level,
             is_tight,
-            bytes: available.saturating_sub(margin),
+            bytes_above_margin: available.saturating_sub(margin),
             reusable_bytes: reusable,
         };
-        if level != std::mem::replace(&mut self.room, room).level {
+        if level != std::mem::replace(&mut self.room, room).shortage {
             let why = level.map(|level| self.refusal(level));
             tracing::warn!("{}", why.as_deref().unwrap_or("the disk has enough space again"));
             self.storage.set_level(level.zip(why));
@@ -207,25 +208,29 @@ impl Space {
         let (what, way_out) = match level {
             Shortage::Short => ("no new values", WAY_OUT.into()),
             Shortage::Floor => ("no new values or transactions", WAY_OUT.into()),
-            _ => ("no writes", way_out_when_full(self.store)),
+            _ => ("no writes", way_out_when_full(self.store_id)),
         };
-        format!("the disk of store {} is almost full, so it takes {what}: {way_out}", self.store)
+        format!("the disk of store {} is almost full, so it takes {what}: {way_out}", self.store_id)
     }
 
     /// Takes the result of a finished count, which matters only while it can decide the level.
     fn note_count(&mut self, free: u64) {
-        if let Some(thread) = self.counting.take_if(|thread| thread.is_finished()) {
-            self.counted = thread.join().unwrap_or((0, Instant::now() + MIN_PAGE_COUNT_INTERVAL));
+        if let Some(thread) = self.free_page_counter.take_if(|thread| thread.is_finished()) {
+            self.free_page_bytes_until =
+                thread.join().unwrap_or((0, Instant::now() + MIN_PAGE_COUNT_INTERVAL));
         }
-        self.needs_count = (self.reserve_bytes / 4..self.reserve_bytes).contains(&free);
-        if !self.needs_count {
-            self.counted.0 = 0;
+        self.counts_free_pages = (self.reserve_bytes / 4..self.reserve_bytes).contains(&free);
+        if !self.counts_free_pages {
+            self.free_page_bytes_until.0 = 0;
         }
     }
 
     /// Begins a count of the free pages, if they matter and it is time.
     pub(super) fn count_pages(&mut self) {
-        if self.needs_count && self.counting.is_none() && self.counted.1 <= Instant::now() {
+        if self.counts_free_pages
+            && self.free_page_counter.is_none()
+            && self.free_page_bytes_until.1 <= Instant::now()
+        {
             let (kv, began) = (self.kv.clone(), Instant::now());
             let count = move || {
                 (
@@ -233,7 +238,8 @@ impl Space {
                     Instant::now() + MIN_PAGE_COUNT_INTERVAL + 10 * began.elapsed(),
                 )
             };
-            self.counting = thread::Builder::new().name("free pages".into()).spawn(count).ok();
+            self.free_page_counter =
+                thread::Builder::new().name("free pages".into()).spawn(count).ok();
         }
     }
 }
@@ -241,7 +247,7 @@ impl Space {
 /// Waits for the thread, so that the file can be opened again.
 impl Drop for Space {
     fn drop(&mut self) {
-        let _ = self.counting.take().map(JoinHandle::join);
+        let _ = self.free_page_counter.take().map(JoinHandle::join);
     }
 }
 

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::identity::announce;
 use super::neighbours::{DirectoryConflict, Stores};
 use super::pd::RETRY_INTERVAL;
-use super::record::{FILE, Record};
+use super::record::{FILE_NAME, Record};
 use super::replace::older_copy;
 use crate::process::AnyError;
 
@@ -31,20 +31,20 @@ const ADDRESS_TIMEOUT: Duration = Duration::from_secs(8);
 /// The error of a process whose store runs in another process, too.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "another process runs as store {store}, on a copy of {}. Two processes with one identity can \
-     lose acknowledged writes, so this one stops. `tinykv ctl store` shows the other one's address. \
-     Do not start this directory again while that one is in use",
-    data.display()
+    "another process runs as store {store_id}, on a copy of {}. Two processes with one identity \
+     can lose acknowledged writes, so this one stops. `tinykv ctl store` shows the other one's \
+     address. Do not start this directory again while that one is in use",
+    data_dir.display()
 )]
 pub(super) struct Twin {
-    store: u64,
-    data: PathBuf,
+    store_id: u64,
+    data_dir: PathBuf,
 }
 
 /// Refuses a directory if its store is running elsewhere, or if the scheduler or a running store
 /// knows a later stamp of it. With `accept`, a later stamp is only a warning.
 pub(super) async fn check(stores: &Stores, data: &Path, accept: bool) -> Result<(), AnyError> {
-    let me = stores.me;
+    let me = stores.own_store_id;
     let found = stores.record().stamp(me);
     stores.update().await?;
     let (is_outdated, last_address) = {
@@ -56,10 +56,11 @@ pub(super) async fn check(stores: &Stores, data: &Path, accept: bool) -> Result<
             if is_outdated { Some("the scheduler".into()) } else { witness(stores, found).await }
         });
     if matches!(twin, Some(DirectoryConflict::IsThisStore)) {
-        return Err(Twin { store: me, data: data.into() }.into());
+        return Err(Twin { store_id: me, data_dir: data.into() }.into());
     }
     let Some(witness) = witness else { return Ok(()) };
-    let or_missing = if found == 0 { format!(" or has lost store/{FILE}") } else { String::new() };
+    let or_missing =
+        if found == 0 { format!(" or has lost store/{FILE_NAME}") } else { String::new() };
     let what = format!(
         "{} is an older copy{or_missing}: {witness} has seen a later state of store {me}",
         data.display()
@@ -76,7 +77,7 @@ async fn witness(stores: &Stores, stamp: i64) -> Option<String> {
     let record = stores.record().clone();
     let mut answers = FuturesUnordered::new();
     for (id, known) in record.stores {
-        if id != stores.me && !known.removed {
+        if id != stores.own_store_id && !known.removed {
             answers.push(async move { (id, stores.objection(&known.address, stamp).await) });
         }
     }
@@ -113,7 +114,7 @@ pub(super) async fn renew(stores: &Stores, data: &Path, about: &mut Store) -> Re
         Err(error) if error.is(ErrorType::IncompatibleVersion) => {
             // With the new stamp, the directory would pass for the current one at its next start.
             save(before, data).await?;
-            Err(Twin { store: about.id, data: data.into() }.into())
+            Err(Twin { store_id: about.id, data_dir: data.into() }.into())
         }
         announced => Ok(announced?),
     }
@@ -149,7 +150,7 @@ pub(super) async fn maintain(
         // A store that is cut off from the scheduler may still take part in Raft.
         let is_replaced = stores.record().stamp(about.id) > own;
         if is_replaced || (!is_updated && witness(&stores, own).await.is_some()) {
-            return Err(Twin { store: about.id, data }.into());
+            return Err(Twin { store_id: about.id, data_dir: data }.into());
         }
         updates += 1;
         if is_updated && (updates >= UPDATES_PER_STAMP || saved != urgent()) {

@@ -39,7 +39,7 @@ use crate::raftstore::{Budget, Config, Store};
 
 /// Format 2 is for a cluster of raw keys, whose splits an older release would refuse to apply.
 pub(super) const LAYOUT: Layout =
-    Layout { holds: "store", format: 2, files: &[identity::FILE, STORE] };
+    Layout { holds: "store", format: 2, files: &[identity::FILE_NAME, STORE] };
 
 /// The parts from which a service for clients can be built.
 pub struct Handles {
@@ -82,7 +82,7 @@ pub struct StoreServer {
     inputs: Inputs,
     ended: oneshot::Receiver<raftkv::Result<()>>,
     /// The reason, if the store was stopped because it has a twin.
-    twin: oneshot::Receiver<AnyError>,
+    twin_error: oneshot::Receiver<AnyError>,
     data: DataDir,
 }
 
@@ -132,16 +132,16 @@ impl StoreServer {
             }
         };
         let record = Record::load(data.path()).map_err(lost)?;
-        let neighbours = Stores::new(identity.store, pd.clone(), record);
+        let neighbours = Stores::new(identity.store_id, pd.clone(), record);
         while let Err(error) =
             stamps::check(&neighbours, data.path(), options.accept_older_copy).await
         {
             retries.wait(error).await.map_err(failed)?;
         }
 
-        let id = identity.store;
+        let id = identity.store_id;
         let mut config = Config::new(id, pd.cluster());
-        config.first_regions = identity.first;
+        config.first_regions = identity.first_regions;
         config.split_bytes = settings.split_bytes;
         config.gc.entries = settings.log_entries;
         config.raft.seed = draw(id);
@@ -185,7 +185,7 @@ impl StoreServer {
         let space = Space::new(id, kv.clone(), spare, storage.clone(), reserve);
         let (done, dones) = mpsc::unbounded_channel();
         let (counts, counted) = watch::channel(Counts {
-            level: space.room.level,
+            shortage: space.room.shortage,
             reserve_bytes: space.reserve_bytes,
             ..Counts::default()
         });
@@ -196,7 +196,8 @@ impl StoreServer {
             stop.clone(),
         );
         let metrics = status::Metrics::new(id)?;
-        let log = Arc::new(status::Timed { log, took: metrics.append.clone() });
+        let log =
+            Arc::new(status::Timed { log, commit_seconds: metrics.log_append_seconds.clone() });
         let transport = Transport::new(neighbours.clone(), inputs.clone());
         let driver = Driver {
             store,
@@ -260,7 +261,7 @@ impl StoreServer {
             _ticking: ticking,
             inputs,
             ended,
-            twin,
+            twin_error: twin,
             data,
         })
     }
@@ -292,7 +293,7 @@ impl StoreServer {
     pub async fn ended(&mut self) -> Result<(), AnyError> {
         match (&mut self.ended).await {
             Ok(ended) => ended.map_err(|error| {
-                self.twin.try_recv().unwrap_or_else(|_| advise_end(self.data.path(), error))
+                self.twin_error.try_recv().unwrap_or_else(|_| advise_end(self.data.path(), error))
             }),
             Err(_) => Err("the loop has panicked".into()),
         }

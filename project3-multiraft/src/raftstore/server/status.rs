@@ -25,41 +25,41 @@ use crate::{failpoints, pages};
 /// bytes.
 #[derive(Clone)]
 pub(super) struct Metrics {
-    store: u64,
+    store_id: u64,
     registry: Registry,
     regions: IntGaugeVec,
-    sleepers: IntGaugeVec,
+    sleeping_regions: IntGaugeVec,
     /// 1 while a commit is stuck, and 0 otherwise.
-    pub(super) stuck: IntGauge,
+    pub(super) is_stuck: IntGauge,
     /// 1 while the ticks of the regions are slow.
-    pub(super) overloaded: IntGauge,
+    pub(super) is_overloaded: IntGauge,
     /// 1 while the store is short of space.
-    pub(super) short: IntGauge,
-    pub(super) size: IntGaugeVec,
+    pub(super) is_short_of_space: IntGauge,
+    pub(super) disk_bytes: IntGaugeVec,
     /// The number of built snapshots that are kept, whether they are being sent or not.
     pub(super) built_snapshots: IntGauge,
     /// The time that a request has waited for the loop.
-    pub(super) propose: Histogram,
+    pub(super) propose_wait_seconds: Histogram,
     /// The number of requests, by kind.
     pub(super) proposals: IntCounterVec,
     /// The time of a synced commit of the log.
-    pub(super) append: Histogram,
+    pub(super) log_append_seconds: Histogram,
     /// The time from a proposal to its commit.
-    pub(super) commit: Histogram,
+    pub(super) proposal_commit_seconds: Histogram,
     /// The time of a commit of the data.
-    pub(super) apply: Histogram,
+    pub(super) data_commit_seconds: Histogram,
     /// The time of a synced commit of the data.
-    pub(super) flush: Histogram,
+    pub(super) data_sync_seconds: Histogram,
     /// The number of effects in a round.
-    pub(super) round: Histogram,
+    pub(super) effects_per_round: Histogram,
     /// The number of effects, by kind.
-    pub(super) ready: IntCounterVec,
+    pub(super) effects_by_kind: IntCounterVec,
     /// The number of snapshots under way, by direction.
-    pub(super) snapshots: IntGaugeVec,
+    pub(super) snapshots_in_transit: IntGaugeVec,
     /// The time to build a snapshot.
-    pub(super) build: Histogram,
+    pub(super) snapshot_build_seconds: Histogram,
     /// The size of an installed snapshot.
-    pub(super) snapshot_size: Histogram,
+    pub(super) snapshot_bytes: Histogram,
 }
 
 /// Creates metrics and registers them.
@@ -104,65 +104,65 @@ impl Metrics {
             IntGauge::new("multiraft_snapshots_held", "Built snapshots that are kept.")?;
         all.0.register(Box::new(built_snapshots.clone()))?;
         Ok(Metrics {
-            store,
-            stuck,
-            overloaded,
-            short,
+            store_id: store,
+            is_stuck: stuck,
+            is_overloaded: overloaded,
+            is_short_of_space: short,
             built_snapshots,
-            size: all.gauge("tikv_store_size_bytes", "Space on the disk.", "type")?,
+            disk_bytes: all.gauge("tikv_store_size_bytes", "Space on the disk.", "type")?,
             regions: all.gauge("tikv_raftstore_region_count", "Peers on this store.", "type")?,
-            sleepers: all.gauge(
+            sleeping_regions: all.gauge(
                 "tikv_raftstore_hibernated_peer_state",
                 "Peers that are asleep, and awake.",
                 "state",
             )?,
-            propose: all.histogram(
+            propose_wait_seconds: all.histogram(
                 "tikv_raftstore_request_wait_time_duration_secs",
                 "Time that a request waits for the loop.",
                 FIRST_BUCKET_SECONDS,
             )?,
             proposals: all
                 .counter("tikv_raftstore_proposal_total", "Requests that reached the loop.")?,
-            append: all.histogram(
+            log_append_seconds: all.histogram(
                 "tikv_raftstore_append_log_duration_seconds",
                 "Time of a log commit, fsync included.",
                 FIRST_BUCKET_SECONDS,
             )?,
-            commit: all.histogram(
+            proposal_commit_seconds: all.histogram(
                 "tikv_raftstore_commit_log_duration_seconds",
                 "Time from a proposal to its commit.",
                 FIRST_BUCKET_SECONDS,
             )?,
-            apply: all.histogram(
+            data_commit_seconds: all.histogram(
                 "tikv_raftstore_apply_log_duration_seconds",
                 "Time of a data commit.",
                 FIRST_BUCKET_SECONDS,
             )?,
-            flush: all.histogram(
+            data_sync_seconds: all.histogram(
                 "multiraft_kv_flush_duration_seconds",
                 "Time of a synced data commit.",
                 FIRST_BUCKET_SECONDS,
             )?,
-            round: all.histogram(
+            effects_per_round: all.histogram(
                 "multiraft_round_effects",
                 "Effects in a round of the loop.",
                 1.,
             )?,
-            ready: all.counter(
+            effects_by_kind: all.counter(
                 "tikv_raftstore_raft_ready_handled_total",
                 "Effects by kind: messages, log writes, data writes, snapshots.",
             )?,
-            snapshots: all.gauge(
+            snapshots_in_transit: all.gauge(
                 "tikv_raftstore_snapshot_traffic_total",
                 "Snapshots under way.",
                 "type",
             )?,
-            build: all.histogram(
+            snapshot_build_seconds: all.histogram(
                 "tikv_snapshot_build_time_duration_secs",
                 "Time to build a snapshot.",
                 FIRST_BUCKET_SECONDS,
             )?,
-            snapshot_size: all.histogram(
+            snapshot_bytes: all.histogram(
                 "tikv_snapshot_size",
                 "Size of an installed snapshot, in bytes.",
                 1024.,
@@ -173,7 +173,7 @@ impl Metrics {
 
     /// Counts a snapshot that begins (`change` is 1) or ends (-1).
     pub(super) fn snapshot(&self, kind: &str, change: i64) {
-        self.snapshots.with_label_values(&[kind]).add(change);
+        self.snapshots_in_transit.with_label_values(&[kind]).add(change);
     }
 
     /// Returns the registry with all metrics.
@@ -185,14 +185,14 @@ impl Metrics {
 /// A log store that measures the time of its commits.
 pub(super) struct Timed {
     pub(super) log: Arc<dyn LogStore>,
-    pub(super) took: Histogram,
+    pub(super) commit_seconds: Histogram,
 }
 
 impl LogStore for Timed {
     fn commit(&self, batch: &LogBatch) -> raftkv::Result<()> {
         failpoints::reached("raft_before_save");
         // Measure only synced commits: the others cost no fsync.
-        let timer = batch.sync.then(|| self.took.start_timer());
+        let timer = batch.sync.then(|| self.commit_seconds.start_timer());
         self.log.commit(batch)?;
         drop(timer);
         failpoints::reached("raft_after_save");
@@ -235,11 +235,11 @@ pub(super) fn router(metrics: Metrics, counts: watch::Receiver<Counts>) -> Route
 async fn status(State(seen): State<StatusState>) -> impl IntoResponse {
     let counts = *seen.1.borrow();
     Json(json!({
-        "store": seen.0.store,
+        "store": seen.0.store_id,
         "regions": counts.regions,
         "leaders": counts.leaders,
-        "asleep": counts.asleep,
-        "waiting_requests": counts.waiting,
+        "asleep": counts.sleeping_regions,
+        "waiting_requests": counts.waiting_requests,
         "stuck": counts.is_stuck,
         "overloaded": counts.is_overloaded,
     }))
@@ -255,10 +255,13 @@ async fn scrape(
     set("region", counts.regions);
     set("leader", counts.leaders);
     let state = |state: &str, n: usize| {
-        metrics.sleepers.with_label_values(&[state]).set(i64::try_from(n).unwrap_or(i64::MAX));
+        metrics
+            .sleeping_regions
+            .with_label_values(&[state])
+            .set(i64::try_from(n).unwrap_or(i64::MAX));
     };
-    state("hibernated", counts.asleep);
-    state("awaken", counts.regions - counts.asleep);
+    state("hibernated", counts.sleeping_regions);
+    state("awaken", counts.regions - counts.sleeping_regions);
     let text = pages::metrics(&metrics.registry)
         .map_err(|e| (StatusCode::SERVICE_UNAVAILABLE, e.to_string()))?;
     Ok(([("content-type", "text/plain; version=0.0.4")], text))

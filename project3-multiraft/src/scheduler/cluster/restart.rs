@@ -64,27 +64,27 @@ const FUTURE_TIMESTAMP_TTL: Millis = 5_000;
 
 /// The reports of the stores since the start.
 ///
-/// - `ids` and `timestamps` never change back to `false`.
+/// - `may_allocate_ids` and `may_allocate_timestamps` never change back to `false`.
 /// - Each heartbeat's answer asks the store for its report if that is still missing, even after the
 ///   wait is over.
 #[derive(Debug)]
 pub(super) struct Restart {
     /// True if ids may be allocated.
-    ids: bool,
+    may_allocate_ids: bool,
     /// True if timestamps may be allocated.
-    timestamps: bool,
+    may_allocate_timestamps: bool,
     /// The time of the first message from a store, in uptime.
-    since: Option<Millis>,
+    first_message_time: Option<Millis>,
     /// The stores that have not reported their peers.
-    without_peers: BTreeSet<u64>,
+    stores_without_peer_report: BTreeSet<u64>,
     /// True if the cluster is new, or if every key belongs to a region whose leader has reported.
     /// Then a store that is down cannot have an unknown region.
-    all_regions: bool,
+    knows_all_regions: bool,
     /// The stores that have not reported a timestamp.
-    without_time: BTreeSet<u64>,
+    stores_without_timestamp: BTreeSet<u64>,
     /// The stores that reported a timestamp too far ahead of the clock, with the time of the last
     /// such report.
-    ahead: BTreeMap<u64, Millis>,
+    stores_ahead_of_clock: BTreeMap<u64, Millis>,
     /// The largest reported timestamp, physical and logical part in one number, or 0 if there is
     /// none.
     max_reported_ts: u64,
@@ -95,20 +95,20 @@ impl Restart {
     pub(super) fn new(was_open: bool, stores: impl Iterator<Item = u64>) -> Self {
         let stores: BTreeSet<u64> = stores.filter(|_| was_open).collect();
         Restart {
-            ids: !was_open,
-            timestamps: !was_open,
-            since: None,
-            without_peers: stores.clone(),
-            all_regions: !was_open,
-            without_time: stores,
-            ahead: BTreeMap::new(),
+            may_allocate_ids: !was_open,
+            may_allocate_timestamps: !was_open,
+            first_message_time: None,
+            stores_without_peer_report: stores.clone(),
+            knows_all_regions: !was_open,
+            stores_without_timestamp: stores,
+            stores_ahead_of_clock: BTreeMap::new(),
             max_reported_ts: 0,
         }
     }
 
     fn refuse(&self, what: &str, missing: &BTreeSet<u64>) -> Error {
         let whom = match missing.first() {
-            _ if self.since.is_none() => "the first store: start one".into(),
+            _ if self.first_message_time.is_none() => "the first store: start one".into(),
             Some(_) => format!("stores {missing:?}"),
             None => "more stores".into(),
         };
@@ -121,34 +121,34 @@ impl Cluster {
     /// Returns false after a restart until the stores have reported. Meanwhile the scheduler
     /// refuses requests for ids.
     pub fn gives_ids(&self) -> bool {
-        self.restart.ids
+        self.restart.may_allocate_ids
     }
 
     /// Returns false after a restart until the stores have reported. Meanwhile the scheduler
     /// refuses requests for timestamps.
     pub fn gives_timestamps(&self) -> bool {
-        self.restart.timestamps
+        self.restart.may_allocate_timestamps
     }
 
     /// Allocates timestamps without waiting for reports. The caller knows that the saved bound is
     /// not from an older copy.
     #[cfg(feature = "server")]
     pub(in crate::scheduler) fn trust_saved_timestamps(&mut self) {
-        self.restart.timestamps = true;
+        self.restart.may_allocate_timestamps = true;
     }
 
     /// Returns false after a restart while a store may have peers that the map does not show.
     pub(super) fn knows_all_peers(&self) -> bool {
-        self.restart.all_regions
+        self.restart.knows_all_regions
     }
 
     pub(super) fn check_ids(&self) -> Result<(), Error> {
-        let missing = || self.restart.refuse("ids", &self.restart.without_peers);
-        self.restart.ids.then_some(()).ok_or_else(missing)
+        let missing = || self.restart.refuse("ids", &self.restart.stores_without_peer_report);
+        self.restart.may_allocate_ids.then_some(()).ok_or_else(missing)
     }
 
     pub(super) fn check_timestamps(&self) -> Result<(), Error> {
-        let missing = || match self.restart.ahead.keys().next() {
+        let missing = || match self.restart.stores_ahead_of_clock.keys().next() {
             Some(store) => {
                 let text = format!(
                     "no timestamps: store {store} has seen one that is more than a day ahead of \
@@ -157,17 +157,17 @@ impl Cluster {
                 );
                 refusal(ErrorType::Unknown, text)
             }
-            None => self.restart.refuse("timestamps", &self.restart.without_time),
+            None => self.restart.refuse("timestamps", &self.restart.stores_without_timestamp),
         };
-        self.restart.timestamps.then_some(()).ok_or_else(missing)
+        self.restart.may_allocate_timestamps.then_some(()).ok_or_else(missing)
     }
 
     /// Notes a message from a store. A store that is not in the saved data joined after the copy
     /// was made, so it must report its peers, too.
     pub(super) fn heard(&mut self, store: u64, now: Millis) {
-        self.restart.since.get_or_insert(now);
-        if !self.restart.ids && store != 0 && !self.stores.contains_key(&store) {
-            self.restart.without_peers.insert(store);
+        self.restart.first_message_time.get_or_insert(now);
+        if !self.restart.may_allocate_ids && store != 0 && !self.stores.contains_key(&store) {
+            self.restart.stores_without_peer_report.insert(store);
         }
         self.end_wait(now);
     }
@@ -175,30 +175,35 @@ impl Cluster {
     /// Ends the wait if all reports have arrived, or if it has lasted long enough.
     pub(super) fn end_wait(&mut self, now: Millis) {
         let restart = &mut self.restart;
-        let Some(since) = restart.since else { return };
+        let Some(since) = restart.first_message_time else { return };
         let waited = now.saturating_sub(since);
-        let all =
-            restart.without_peers.is_empty() || restart.all_regions || waited >= DOWN_STORE_TIMEOUT;
-        if !restart.ids && waited >= REPORT_WINDOW_MS && all {
-            restart.ids = true;
+        let all = restart.stores_without_peer_report.is_empty()
+            || restart.knows_all_regions
+            || waited >= DOWN_STORE_TIMEOUT;
+        if !restart.may_allocate_ids && waited >= REPORT_WINDOW_MS && all {
+            restart.may_allocate_ids = true;
             self.ids.leave_gap(&mut self.outbox);
-            tracing::info!(missing = ?restart.without_peers, "ids are available after the restart");
+            let missing = &restart.stores_without_peer_report;
+            tracing::info!(?missing, "ids are available after the restart");
         }
-        restart.ahead.retain(|_, said| now.saturating_sub(*said) < FUTURE_TIMESTAMP_TTL);
-        let all = restart.without_time.is_empty() || waited >= REPORT_WINDOW_MS;
-        if !restart.timestamps && all && restart.ahead.is_empty() {
-            restart.timestamps = true;
+        restart
+            .stores_ahead_of_clock
+            .retain(|_, said| now.saturating_sub(*said) < FUTURE_TIMESTAMP_TTL);
+        let all = restart.stores_without_timestamp.is_empty() || waited >= REPORT_WINDOW_MS;
+        if !restart.may_allocate_timestamps && all && restart.stores_ahead_of_clock.is_empty() {
+            restart.may_allocate_timestamps = true;
             if restart.max_reported_ts > 0 {
                 self.tso.skip(restart.max_reported_ts.saturating_add(UNREPORTED << 18));
             }
-            tracing::info!(missing = ?restart.without_time, "timestamps are available again");
+            let missing = &restart.stores_without_timestamp;
+            tracing::info!(?missing, "timestamps are available again");
         }
     }
 
     /// Checks whether the leaders of all regions have reported, then works like `end_wait`. The
     /// check looks at the whole map, so it does not run at each report.
     pub(super) fn tick_restart(&mut self, now: Millis) {
-        if !self.restart.ids || !self.restart.all_regions {
+        if !self.restart.may_allocate_ids || !self.restart.knows_all_regions {
             let all = self.regions.scan(&[], &[]);
             // If there is no hole, each region starts at the end of the one before. The first
             // starts at the empty key, and the last has no end key.
@@ -206,7 +211,8 @@ impl Cluster {
             let starts = all.iter().map(|info| &info.region.start_key[..]).chain([bound]);
             let ends = [bound].into_iter().chain(all.iter().map(|info| &info.region.end_key[..]));
             let covered = !all.is_empty() && starts.eq(ends);
-            self.restart.all_regions = covered && all.iter().all(|info| info.leader.is_some());
+            self.restart.knows_all_regions =
+                covered && all.iter().all(|info| info.leader.is_some());
         }
         self.end_wait(now);
     }
@@ -227,13 +233,17 @@ impl Cluster {
     ) -> Option<RecoveryPlan> {
         let Some(report) = report else {
             // The stores report once: there is no second step.
-            return self.restart.without_peers.contains(&store).then_some(RecoveryPlan { step: 1 });
+            return self
+                .restart
+                .stores_without_peer_report
+                .contains(&store)
+                .then_some(RecoveryPlan { step: 1 });
         };
         let states = report.peer_reports.iter().filter_map(|peer| peer.region_state.as_ref());
         for region in states.filter_map(|state| state.region.as_ref()) {
             self.skip_ids_of(region);
         }
-        self.restart.without_peers.remove(&store);
+        self.restart.stores_without_peer_report.remove(&store);
         None
     }
 
@@ -271,7 +281,9 @@ impl Cluster {
             let text = format!(
                 "store {store} reports a timestamp of {physical} ms, more than a day ahead of this machine's clock ({wall} ms): correct the clock"
             );
-            if !self.restart.timestamps && self.restart.ahead.insert(store, now).is_none() {
+            if !self.restart.may_allocate_timestamps
+                && self.restart.stores_ahead_of_clock.insert(store, now).is_none()
+            {
                 tracing::error!(
                     "{text}; until then the scheduler allocates no timestamps. If this clock is \
                      right, a scheduler's clock was once ahead: set this one to the reported time \
@@ -280,12 +292,12 @@ impl Cluster {
             }
             return Err(refusal(ErrorType::InvalidValue, text));
         }
-        if self.restart.timestamps {
+        if self.restart.may_allocate_timestamps {
             self.tso.skip(whole);
         }
         self.restart.max_reported_ts = self.restart.max_reported_ts.max(whole);
-        self.restart.ahead.remove(&store);
-        self.restart.without_time.remove(&store);
+        self.restart.stores_ahead_of_clock.remove(&store);
+        self.restart.stores_without_timestamp.remove(&store);
         self.heard(store, now);
         Ok(())
     }

@@ -26,7 +26,7 @@ use crate::scheduler::{Millis, saved};
 const ORDER_RESEND_INTERVAL: Millis = 5_000;
 
 /// After a restart, the schedulers start when this percentage of the regions has reported ...
-const PREPARED_PERCENT: usize = 80;
+const MIN_REPORTED_REGIONS_PERCENT: usize = 80;
 /// ... or when this much time has passed.
 const PREPARATION_TIMEOUT: Millis = 5 * 60_000;
 
@@ -89,7 +89,8 @@ impl Cluster {
         if !self.prepared {
             let heard = self.regions.iter().filter(|info| info.leader.is_some()).count();
             let waited = now.saturating_sub(self.opened) >= PREPARATION_TIMEOUT;
-            self.prepared = heard * 100 >= self.regions.len() * PREPARED_PERCENT || waited;
+            self.prepared =
+                heard * 100 >= self.regions.len() * MIN_REPORTED_REGIONS_PERCENT || waited;
         }
         self.prepared
     }

@@ -136,15 +136,15 @@ struct Leading {
     /// The index of the last entry with a bound on timestamps, or 0.
     tso_bound_index: u64,
     /// The orders that have no ticket yet.
-    orders: Vec<RegionHeartbeatResponse>,
+    orders_without_ticket: Vec<RegionHeartbeatResponse>,
     /// Ordered by ticket. Raft's limit on waiting reads and [`STUCK_TICKS`] bound this queue.
     waiting: Vec<Waiting>,
     /// The tick of each member's last answer to a heartbeat.
-    answered: BTreeMap<u64, u64>,
+    last_answer_tick: BTreeMap<u64, u64>,
     /// Each member's match index, and the last tick at which its log was complete or has grown.
-    stored: BTreeMap<u64, (u64, u64)>,
+    match_index_and_tick: BTreeMap<u64, (u64, u64)>,
     /// The members' settings that this leader has proposed.
-    proposed: BTreeMap<u64, Retention>,
+    proposed_retentions: BTreeMap<u64, Retention>,
     /// The group's setting when `cluster` was opened.
     max_replicas: u64,
 }
@@ -169,22 +169,22 @@ pub(super) struct Member {
     state: State,
     leading: Option<Leading>,
     /// True if the bound on timestamps is known not to come from an older copy.
-    is_current: bool,
+    is_tso_bound_current: bool,
     is_removed: bool,
     /// The term and the commit index of the last heartbeat that was beyond this member's log.
-    lost: (u64, u64),
+    heartbeat_beyond_log: (u64, u64),
     /// The tick from which an older copy of this member's disk is reported again.
     next_warning_tick: u64,
     /// The last ticket that was issued, and the last one that a majority has confirmed.
-    issued: Ticket,
-    confirmed: Ticket,
+    last_issued: Ticket,
+    last_confirmed: Ticket,
     ticks: u64,
     /// The senders of recent Raft messages, with their addresses and the tick of the last message.
-    heard: BTreeMap<u64, (String, u64)>,
+    recent_senders: BTreeMap<u64, (String, u64)>,
     /// The other new members that know this one, by address.
     founders: BTreeMap<String, Hello>,
     /// The ids of other new members, by address.
-    greeted: BTreeMap<String, u64>,
+    greeted_ids: BTreeMap<String, u64>,
     round: Round,
     /// This member's own settings.
     pub(super) retention: Retention,
@@ -193,9 +193,9 @@ pub(super) struct Member {
     /// The work that waits for the write in progress, and the tick at which that began.
     saving: Option<(Unsaved, u64)>,
     /// The ticks per step of the election timer: at least 1, and more on a slow disk.
-    election_pace: u64,
+    ticks_per_election_tick: u64,
     /// The terms in which this member has campaigned since it last knew a leader.
-    campaigns: Vec<u64>,
+    campaign_terms: Vec<u64>,
 }
 
 impl Member {
@@ -214,21 +214,21 @@ impl Member {
             },
             unsaved: Unsaved::default(),
             saving: None,
-            election_pace: 1,
-            campaigns: Vec::new(),
+            ticks_per_election_tick: 1,
+            campaign_terms: Vec::new(),
             setup,
             state,
             leading: None,
-            is_current: false,
+            is_tso_bound_current: false,
             is_removed: false,
-            lost: (0, 0),
+            heartbeat_beyond_log: (0, 0),
             next_warning_tick: 0,
-            issued: 0,
-            confirmed: 0,
+            last_issued: 0,
+            last_confirmed: 0,
             ticks: 0,
-            heard: BTreeMap::new(),
+            recent_senders: BTreeMap::new(),
             founders: BTreeMap::new(),
-            greeted: BTreeMap::new(),
+            greeted_ids: BTreeMap::new(),
             round: Round::default(),
         })
     }
@@ -257,7 +257,7 @@ impl Member {
         }
         for order in outbox.orders {
             let header = leading.cluster.header(None);
-            leading.orders.push(RegionHeartbeatResponse { header, ..order });
+            leading.orders_without_ticket.push(RegionHeartbeatResponse { header, ..order });
         }
         Some(answer)
     }
@@ -267,14 +267,14 @@ impl Member {
     pub(super) fn ticket(&mut self, needs: Needs) -> Option<Ticket> {
         let leading = self.leading.as_mut()?;
         let (index, orders) = match needs {
-            Needs::AllWrites => (leading.awaited_index, take(&mut leading.orders)),
+            Needs::AllWrites => (leading.awaited_index, take(&mut leading.orders_without_ticket)),
             Needs::TimestampBound => (leading.tso_bound_index, Vec::new()),
             Needs::NoWrites => (0, Vec::new()),
         };
-        self.issued += 1;
-        self.node.mut_raw().read_index(saved::number(self.issued).into()).ok()?;
-        leading.waiting.push(Waiting { ticket: self.issued, index, orders });
-        Some(self.issued)
+        self.last_issued += 1;
+        self.node.mut_raw().read_index(saved::number(self.last_issued).into()).ok()?;
+        leading.waiting.push(Waiting { ticket: self.last_issued, index, orders });
+        Some(self.last_issued)
     }
 
     /// Advances the logical clock by one tick.
@@ -297,14 +297,15 @@ impl Member {
         // the loser waits longer each time, which also gives the others their turn.
         let raft = self.node.raft();
         if raft.leader_id() != 0 {
-            self.campaigns.clear();
+            self.campaign_terms.clear();
         } else if raft.role() == raftcore::Role::Candidate
-            && self.campaigns.last() != Some(&raft.term())
-            && (self.campaigns.len() as u64) < STUCK_TICKS / self.setup.raft.election_tick
+            && self.campaign_terms.last() != Some(&raft.term())
+            && (self.campaign_terms.len() as u64) < STUCK_TICKS / self.setup.raft.election_tick
         {
-            self.campaigns.push(raft.term());
+            self.campaign_terms.push(raft.term());
         }
-        let pace = self.election_pace + self.campaigns.len().saturating_sub(1) as u64;
+        let pace =
+            self.ticks_per_election_tick + self.campaign_terms.len().saturating_sub(1) as u64;
         if self.is_leader() || (self.saving.is_none() && self.ticks.is_multiple_of(pace)) {
             self.node.tick()?;
         }
@@ -362,15 +363,15 @@ impl Member {
                 if let Some(leading) = &mut self.leading
                     && message.msg_type() == MessageType::MsgHeartbeatResponse
                 {
-                    leading.answered.insert(from, self.ticks);
+                    leading.last_answer_tick.insert(from, self.ticks);
                 }
                 match self.node.step(message) {
                     Err(error) if !error.is_definite() => return Err(error.into()),
                     Err(error) => tracing::debug!(address, %error, "a message was refused"),
                     Ok(()) => {}
                 }
-                self.heard.insert(from, (address, self.ticks));
-                self.is_current |= is_current && from == self.node.raft().leader_id();
+                self.recent_senders.insert(from, (address, self.ticks));
+                self.is_tso_bound_current |= is_current && from == self.node.raft().leader_id();
                 self.notice_deposal();
                 if let Some(retention) = retention {
                     self.record_retention(from, retention);
@@ -426,7 +427,7 @@ impl Member {
             from: self.state.member_id,
             address: self.setup.address.clone(),
             to,
-            is_current: self.is_current,
+            is_current: self.is_tso_bound_current,
             content: Some(content),
             retention: Some(self.retention),
         };

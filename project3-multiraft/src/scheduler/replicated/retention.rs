@@ -42,11 +42,13 @@ impl Member {
 
     /// Proposes a member's settings, unless this leader has already done so.
     pub(super) fn record_retention(&mut self, id: u64, retention: Retention) {
-        let is_new = |leading: &&mut super::Leading| leading.proposed.get(&id) != Some(&retention);
+        let is_new = |leading: &&mut super::Leading| {
+            leading.proposed_retentions.get(&id) != Some(&retention)
+        };
         let Some(leading) = self.leading.as_mut().filter(is_new) else { return };
         let (key, value) = (retention_key(id), Bytes::from(retention.encode_to_vec()));
         if self.node.propose(Bytes::new(), encode([(&key, Some(&value))].into_iter())).is_ok() {
-            leading.proposed.insert(id, retention);
+            leading.proposed_retentions.insert(id, retention);
         }
     }
 

@@ -25,15 +25,15 @@ use crate::scheduler::saved;
 const MAX_MEMBERS: usize = 7;
 
 /// Ticks between two greetings of a member without a vote.
-const HELLO_TICKS: u64 = 4;
+const HELLO_INTERVAL_TICKS: u64 = 4;
 
 /// Ticks between two warnings about a member that takes no part.
-const WARN_TICKS: u64 = 200;
+const WARNING_INTERVAL_TICKS: u64 = 200;
 
 impl Member {
     pub(super) fn tick_roster(&mut self) -> Result<()> {
         let oldest = self.ticks.saturating_sub(self.down_after_ticks());
-        self.heard.retain(|_, (_, tick)| *tick >= oldest);
+        self.recent_senders.retain(|_, (_, tick)| *tick >= oldest);
         self.watch_logs();
         if self.node.raft().promotable() {
             self.promote();
@@ -56,11 +56,11 @@ impl Member {
         let raft = self.node.raft();
         for (id, address) in self.state.members() {
             let has = raft.progress().get(&id).map_or(0, |progress| progress.match_index);
-            let (had, tick) = leading.stored.entry(id).or_insert((has, self.ticks));
+            let (had, tick) = leading.match_index_and_tick.entry(id).or_insert((has, self.ticks));
             if has > *had || has == raft.log.last_index() {
                 (*had, *tick) = (has, self.ticks);
-            } else if (self.ticks - *tick) % WARN_TICKS == STUCK_TICKS
-                && self.heard.contains_key(&id)
+            } else if (self.ticks - *tick) % WARNING_INTERVAL_TICKS == STUCK_TICKS
+                && self.recent_senders.contains_key(&id)
             {
                 tracing::warn!(address, "a member runs, but stores no entries: see its log");
             }
@@ -72,12 +72,14 @@ impl Member {
     pub(super) fn notice_older_copy(&mut self, message: &Message) -> bool {
         let (kind, last_index) = (message.msg_type(), self.node.raft().log.last_index());
         if kind == MessageType::MsgHeartbeat && message.commit > last_index {
-            self.lost = (message.term, message.commit);
+            self.heartbeat_beyond_log = (message.term, message.commit);
         }
         let is_from_leader = matches!(kind, MessageType::MsgHeartbeat | MessageType::MsgAppend);
-        let is_older = is_from_leader && message.term == self.lost.0 && last_index < self.lost.1;
+        let is_older = is_from_leader
+            && message.term == self.heartbeat_beyond_log.0
+            && last_index < self.heartbeat_beyond_log.1;
         if is_older && self.ticks >= self.next_warning_tick {
-            self.next_warning_tick = self.ticks + WARN_TICKS;
+            self.next_warning_tick = self.ticks + WARNING_INTERVAL_TICKS;
             tracing::error!(
                 "this member's directory is an older copy: it lacks entries that the member has \
                  acknowledged. Start it on an empty directory, with --members"
@@ -91,10 +93,15 @@ impl Member {
     pub(in crate::scheduler) fn activity(&self) -> Vec<(String, bool)> {
         let Some(leading) = &self.leading else { return Vec::new() };
         let is_recent = |tick: &u64| self.ticks <= tick + self.down_after_ticks();
-        let answers =
-            |id| id == self.state.member_id || leading.answered.get(&id).is_some_and(is_recent);
-        let is_stalled =
-            |id| leading.stored.get(&id).is_some_and(|(_, tick)| self.ticks > tick + STUCK_TICKS);
+        let answers = |id| {
+            id == self.state.member_id || leading.last_answer_tick.get(&id).is_some_and(is_recent)
+        };
+        let is_stalled = |id| {
+            leading
+                .match_index_and_tick
+                .get(&id)
+                .is_some_and(|(_, tick)| self.ticks > tick + STUCK_TICKS)
+        };
         let is_active =
             |id| answers(id) && !is_stalled(id) && self.voters().any(|(voter, _)| voter == id);
         self.state.members().map(|(id, address)| (address.to_owned(), is_active(id))).collect()
@@ -105,7 +112,7 @@ impl Member {
     }
 
     fn greet(&mut self) {
-        if self.ticks.is_multiple_of(WARN_TICKS) {
+        if self.ticks.is_multiple_of(WARNING_INTERVAL_TICKS) {
             let missing: Vec<_> =
                 self.others().filter(|a| !self.founders.contains_key(*a)).collect();
             tracing::warn!(
@@ -115,7 +122,7 @@ impl Member {
                  one directory may have data"
             );
         }
-        if !self.ticks.is_multiple_of(HELLO_TICKS) {
+        if !self.ticks.is_multiple_of(HELLO_INTERVAL_TICKS) {
             return;
         }
         let hello = Hello {
@@ -124,7 +131,7 @@ impl Member {
             raw_only: self.setup.raw_only,
         };
         for address in self.others().cloned().collect::<Vec<_>>() {
-            let to = self.greeted.get(&address).copied().unwrap_or(0);
+            let to = self.greeted_ids.get(&address).copied().unwrap_or(0);
             self.send(address, to, Content::Hello(hello.clone()));
         }
     }
@@ -141,7 +148,7 @@ impl Member {
             let envelope = Envelope { from, address, to, content, ..Default::default() };
             self.round.envelopes.push((leader.to_owned(), envelope));
         } else if hello.members == self.setup.members && hello.members.contains(&address) {
-            self.greeted.insert(address.clone(), from);
+            self.greeted_ids.insert(address.clone(), from);
             // Any other greeting may be older than this disk, and than a group that it has lost.
             if is_for_me {
                 self.founders.insert(address, hello);
@@ -173,7 +180,7 @@ impl Member {
         self.round.log.ops.push(self.state.save(&snapshot));
         let mut storage = MemStorage::default();
         storage.apply_snapshot(snapshot);
-        storage.set_hard_state(super::state::FOUNDED);
+        storage.set_hard_state(super::state::FIRST_HARD_STATE);
         self.setup.raft.applied = 1;
         self.node = MemberNode::new(self.setup.raft.clone(), storage)?;
         // The new node numbers its Readys anew. Its new term makes the next write durable.
@@ -202,7 +209,7 @@ impl Member {
         let raft = self.node.raft();
         let is_ready = |id: &u64| {
             let has = raft.progress().get(id).map_or(0, |progress| progress.match_index);
-            self.heard.contains_key(id) && has >= self.state.snapshot_index
+            self.recent_senders.contains_key(id) && has >= self.state.snapshot_index
         };
         let ready = raft.conf_state().learners.iter().copied().find(is_ready);
         if let Some(id) = ready.filter(|_| self.serves()) {
@@ -222,7 +229,7 @@ impl Member {
         let Some((id, _)) = self.state.members().find(|(_, known)| *known == address) else {
             return Err(format!("{address} is not a member: `tinykv ctl scheduler` shows all"));
         };
-        let is_up = |id: &u64| *id == self.state.member_id || self.heard.contains_key(id);
+        let is_up = |id: &u64| *id == self.state.member_id || self.recent_senders.contains_key(id);
         // A new leader has not had time to hear every member.
         if is_up(&id) || self.ticks < since + self.down_after_ticks() {
             return Err(format!(

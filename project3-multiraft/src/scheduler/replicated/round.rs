@@ -31,7 +31,7 @@ impl Member {
     /// # Errors
     /// The data is damaged.
     pub(in crate::scheduler) fn take_round(&mut self, now: Millis) -> Result<Round> {
-        if self.leading.as_ref().is_some_and(|leading| !leading.orders.is_empty()) {
+        if self.leading.as_ref().is_some_and(|leading| !leading.orders_without_ticket.is_empty()) {
             // Orders name new ids, so they wait like an answer.
             self.ticket(Needs::AllWrites);
         }
@@ -63,7 +63,8 @@ impl Member {
         if saved.is_synced {
             // Votes wait for syncs. So election timeouts, and their spread, must last for several.
             // One slow sync alone changes little.
-            self.election_pace = (1 + (self.ticks - since) / 3).min(4 * self.election_pace);
+            self.ticks_per_election_tick =
+                (1 + (self.ticks - since) / 3).min(4 * self.ticks_per_election_tick);
         }
         saved.messages.into_iter().for_each(|message| self.send_raft(message));
         Ok(self.node.mut_raw().on_persist_ready(saved.ready_number)?)
@@ -98,7 +99,7 @@ impl Member {
         }
         for read in &ready.read_states {
             let ticket = read.request_ctx[..].try_into().map_or(0, u64::from_be_bytes);
-            self.confirmed = self.confirmed.max(ticket);
+            self.last_confirmed = self.last_confirmed.max(ticket);
         }
         let (messages, committed) = (take(&mut ready.messages), take(&mut ready.committed_entries));
         self.unsaved.ready_number = ready.number;
@@ -124,7 +125,7 @@ impl Member {
             // If it is lost, the member refuses the next append and gets the snapshot again.
             self.node.mut_raw().report_snapshot(to, true);
         }
-        let heard = self.heard.get(&to).map(|(address, _)| &address[..]);
+        let heard = self.recent_senders.get(&to).map(|(address, _)| &address[..]);
         if let Some(address) = self.state.address(to).or(heard) {
             self.send(address.to_owned(), to, Content::Raft(message));
         }
@@ -175,7 +176,7 @@ impl Member {
         config.max_replicas = usize::try_from(max_replicas).map_err(damaged)?;
         let mut cluster =
             Cluster::open(config, self.state.pairs(), fresh_id, now).map_err(damaged)?;
-        if self.is_current {
+        if self.is_tso_bound_current {
             cluster.trust_saved_timestamps();
         }
         tracing::info!(term, cluster = cluster.id(), "this member leads the scheduler");
@@ -185,11 +186,11 @@ impl Member {
             cluster,
             awaited_index: applied,
             tso_bound_index: 0,
-            orders: Vec::new(),
+            orders_without_ticket: Vec::new(),
             waiting: Vec::new(),
-            answered: BTreeMap::new(),
-            stored: BTreeMap::new(),
-            proposed: BTreeMap::new(),
+            last_answer_tick: BTreeMap::new(),
+            match_index_and_tick: BTreeMap::new(),
+            proposed_retentions: BTreeMap::new(),
             max_replicas,
         });
         self.record_retention(self.state.member_id, self.retention);
@@ -220,8 +221,9 @@ impl Member {
         let may_leave = !self.is_changing_members();
         let Some(leading) = self.leading.as_mut().filter(|_| may_leave) else { return };
         let applied = self.node.raft().log.applied();
-        self.is_current |= (1..=applied).contains(&leading.tso_bound_index);
-        let is_due = |next: &mut Waiting| next.index <= applied && next.ticket <= self.confirmed;
+        self.is_tso_bound_current |= (1..=applied).contains(&leading.tso_bound_index);
+        let is_due =
+            |next: &mut Waiting| next.index <= applied && next.ticket <= self.last_confirmed;
         for due in leading.waiting.extract_if(.., is_due) {
             self.round.released.push(due.ticket);
             self.round.orders.extend(due.orders);

@@ -27,10 +27,10 @@ pub(super) const LOG_REGION_ID: u64 = 1;
 /// The region with a single entry. Its data is the snapshot, and its context is the member's id.
 const SNAPSHOT_REGION_ID: u64 = 2;
 
-const MEMBER: &[u8] = b"member/";
+const MEMBER_KEY_PREFIX: &[u8] = b"member/";
 
 /// The hard state that belongs to the first snapshot of a group.
-pub(super) const FOUNDED: HardState = HardState { term: 1, vote: 0, commit: 1 };
+pub(super) const FIRST_HARD_STATE: HardState = HardState { term: 1, vote: 0, commit: 1 };
 
 /// Saved keys with their values.
 pub(in crate::scheduler) type Pairs = Vec<(Vec<u8>, Bytes)>;
@@ -66,7 +66,7 @@ pub(super) fn damaged(what: impl Display) -> Error {
 }
 
 fn member_key(id: u64) -> Vec<u8> {
-    [MEMBER, &id.to_be_bytes()].concat()
+    [MEMBER_KEY_PREFIX, &id.to_be_bytes()].concat()
 }
 
 /// Returns the key of a member's settings. It sorts after all members, so older releases ignore it.
@@ -139,7 +139,11 @@ impl State {
 
     /// Returns the pairs from which a cluster is opened.
     pub(super) fn pairs(&self) -> Pairs {
-        self.map.clone().into_iter().filter(|(key, _)| !key.starts_with(MEMBER)).collect()
+        self.map
+            .clone()
+            .into_iter()
+            .filter(|(key, _)| !key.starts_with(MEMBER_KEY_PREFIX))
+            .collect()
     }
 
     /// Records a member's address, or its removal.

@@ -12,16 +12,16 @@ use standalone::server::{DataDir, Layout};
 use crate::scheduler::Write;
 
 /// The database's file in the data directory.
-const DATABASE: &str = "scheduler.redb";
+const DATABASE_FILE: &str = "scheduler.redb";
 
 /// Format 2 is for a member's log, and for a cluster of raw keys. Other directories keep format 1.
-const LAYOUT: Layout = Layout { holds: "scheduler", format: 2, files: &[DATABASE] };
+const LAYOUT: Layout = Layout { holds: "scheduler", format: 2, files: &[DATABASE_FILE] };
 
 /// The size of the cache, in bytes. It is small, because the data is a few thousand small pairs.
 const CACHE_BYTES: usize = 16 << 20;
 
 /// An upper bound of all saved keys: they begin with ASCII letters.
-const END: &[u8] = &[0xff];
+const END_KEY: &[u8] = &[0xff];
 
 /// The open database, and the lock on its directory.
 pub struct Disk {
@@ -38,7 +38,7 @@ impl Disk {
         let options =
             Options { cfs: vec![CF_DEFAULT], cache_bytes: CACHE_BYTES, ..Options::default() };
         let mut data = DataDir::open(dir, &LAYOUT)?;
-        let engine = Engine::open(dir, DATABASE, &options)?;
+        let engine = Engine::open(dir, DATABASE_FILE, &options)?;
         data.complete_as(1)?;
         Ok(Disk { engine, data })
     }
@@ -60,7 +60,7 @@ impl Disk {
     /// The storage engine fails.
     pub fn load(&self) -> Result<Vec<(Vec<u8>, Bytes)>> {
         let snapshot = self.engine.snapshot()?;
-        let all = KeyRange { start: Vec::new(), end: END.to_vec() };
+        let all = KeyRange { start: Vec::new(), end: END_KEY.to_vec() };
         let mut cursor = snapshot.cursor(CF_DEFAULT, all, Direction::Forward)?;
         let mut pairs = Vec::new();
         while cursor.advance()? {

@@ -66,13 +66,13 @@ pub struct Driver {
     // must not be answered from unsaved state. So a single scheduler holds the lock during the
     // fsync, which few calls need.
     state: Mutex<State>,
-    changed: watch::Sender<u64>,
+    change_count: watch::Sender<u64>,
     /// Wakes the loop of a member.
-    pub(super) work: Notify,
+    pub(super) wake_member: Notify,
     stop: Stop,
     /// The reason why the scheduler has stopped by itself. No answer leaves afterwards.
     pub(super) failure: OnceLock<String>,
-    started: Instant,
+    started_at: Instant,
     /// The number of timestamps that this process has handed out.
     issued_timestamps: AtomicU64,
 }
@@ -86,12 +86,12 @@ impl Driver {
     pub(super) fn with(persistence: Persistence, stop: Stop) -> Self {
         Driver {
             state: Mutex::new(State { persistence, streams: BTreeMap::new() }),
-            changed: watch::Sender::new(0),
-            work: Notify::new(),
+            change_count: watch::Sender::new(0),
+            wake_member: Notify::new(),
             failure: OnceLock::new(),
             stop,
             // Only this outer layer reads the clock. The cluster gets the time since this moment.
-            started: Instant::now(),
+            started_at: Instant::now(),
             issued_timestamps: AtomicU64::new(0),
         }
     }
@@ -126,7 +126,7 @@ impl Driver {
         let (cluster, disk) = match &mut state.persistence {
             Persistence::Alone(cluster, disk) => (cluster, disk),
             Persistence::Replicated(replicated) => {
-                self.work.notify_one();
+                self.wake_member.notify_one();
                 return replicated.call(|cluster| call(cluster, self.times()));
             }
         };
@@ -181,7 +181,7 @@ impl Driver {
         call: impl FnOnce(&mut Cluster, Times) -> T,
     ) -> Result<T, Status> {
         let answer = self.answer(call).await;
-        self.changed.send_modify(|news| *news += 1);
+        self.change_count.send_modify(|news| *news += 1);
         answer
     }
 
@@ -189,7 +189,7 @@ impl Driver {
     /// ask again.
     pub fn tell<T>(&self, call: impl FnOnce(&mut Cluster, Times) -> T) -> Result<T, Status> {
         let answer = self.call(call);
-        self.changed.send_modify(|news| *news += 1);
+        self.change_count.send_modify(|news| *news += 1);
         answer
     }
 
@@ -201,7 +201,7 @@ impl Driver {
         complete: impl Fn(&T) -> bool,
     ) -> Result<T, Status> {
         self.wait_for_leadership().await?;
-        let mut news = self.changed.subscribe();
+        let mut news = self.change_count.subscribe();
         // Answers are held here, not in the cluster, which always answers at once.
         let deadline = tokio::time::Instant::now() + INCOMPLETE_ANSWER_TIMEOUT;
         loop {
@@ -235,7 +235,7 @@ impl Driver {
 
     async fn wait_until(&self, ready: fn(&Cluster) -> bool) -> Result<(), Status> {
         self.wait_for_leadership().await?;
-        let mut news = self.changed.subscribe();
+        let mut news = self.change_count.subscribe();
         while !self.call(|cluster, _| ready(cluster))? {
             tokio::select! {
                 _ = news.changed() => {}
@@ -277,7 +277,7 @@ impl Driver {
     }
 
     pub(super) fn times(&self) -> Times {
-        let uptime = u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let uptime = u64::try_from(self.started_at.elapsed().as_millis()).unwrap_or(u64::MAX);
         Times { uptime, wall: SystemClock.unix_millis() }
     }
 }

@@ -24,9 +24,9 @@ use super::{Driver, OTHER_MEMBER};
 const MAX_QUEUED_ENVELOPES: usize = 256;
 
 /// The size in bytes at which a call takes no further envelope.
-const CALL_BYTES: usize = 1 << 20;
+const MAX_CALL_BYTES: usize = 1 << 20;
 
-/// The time limit for a call, and for each further [`CALL_BYTES`] in it.
+/// The time limit for a call, and for each further [`MAX_CALL_BYTES`] in it.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The maximum number of addresses with a connection. Beyond it, all connections are closed.
@@ -68,14 +68,14 @@ async fn deliver(address: String, security: Security, mut waiting: mpsc::Receive
     let mut last = Reached::Member;
     while let Some(first) = waiting.recv().await {
         let (mut bytes, mut envelopes) = (first.encoded_len(), vec![first]);
-        while bytes < CALL_BYTES
+        while bytes < MAX_CALL_BYTES
             && let Ok(next) = waiting.try_recv()
         {
             bytes += next.encoded_len();
             envelopes.push(next);
         }
         let names_receiver = envelopes.iter().any(|envelope| envelope.to != 0);
-        let patience = CALL_TIMEOUT * u32::try_from(1 + bytes / CALL_BYTES).unwrap_or(1);
+        let patience = CALL_TIMEOUT * u32::try_from(1 + bytes / MAX_CALL_BYTES).unwrap_or(1);
         let call = Envelopes { envelopes, ..Default::default() };
         let answer = timeout(patience, client.deliver(call)).await;
         let answer =
@@ -150,7 +150,7 @@ impl Member for Inbox {
         // A greeting counts anyway, because its sender may know this member's earlier id.
         let mut envelopes = envelopes.into_iter();
         let done = self.0.member(|member| envelopes.try_for_each(|next| member.receive(next)));
-        self.0.work.notify_one();
+        self.0.wake_member.notify_one();
         let alone = || Status::failed_precondition("this scheduler was started without --members");
         done.ok_or_else(alone)?.map_err(|error| Status::internal(error.to_string()))?;
         misdirected.transpose().map_err(Status::not_found)?;

@@ -38,11 +38,11 @@ pub struct LocalGroup {
     /// One for each address in `options.members`.
     members: Vec<Option<Scheduler>>,
     /// The addresses on which the members listen.
-    sockets: Vec<String>,
+    listen_addresses: Vec<String>,
     /// The pages of the running members.
     pages: watch::Sender<Vec<(Arc<Driver>, Router)>>,
     /// The shared status address and its server, if there are several members.
-    front: Option<(SocketAddr, JoinSet<()>)>,
+    shared_status_server: Option<(SocketAddr, JoinSet<()>)>,
 }
 
 impl LocalGroup {
@@ -75,7 +75,15 @@ impl LocalGroup {
         let (pages_of, sockets) = (Mutex::new(pages_of), options.members.clone());
         options.members =
             sockets.iter().map(|at| through_loopback(at).unwrap_or(at.clone())).collect();
-        let mut group = LocalGroup { settings, options, pages_of, members, sockets, pages, front };
+        let mut group = LocalGroup {
+            settings,
+            options,
+            pages_of,
+            members,
+            listen_addresses: sockets,
+            pages,
+            shared_status_server: front,
+        };
         for (n, address) in group.options.members.clone().iter().enumerate() {
             if group.members[n].is_none()
                 && let Err(error) = group.revive(address).await
@@ -94,7 +102,9 @@ impl LocalGroup {
 
     /// Returns the address of the leader's status pages.
     pub fn status_addr(&self) -> SocketAddr {
-        self.front.as_ref().map_or_else(|| self.first().status_addr(), |(addr, _)| *addr)
+        self.shared_status_server
+            .as_ref()
+            .map_or_else(|| self.first().status_addr(), |(addr, _)| *addr)
     }
 
     /// Returns the first member that runs.
@@ -135,7 +145,7 @@ impl LocalGroup {
         if self.members[n].is_some() {
             return Err(format!("{address} is already running").into());
         }
-        let (addr, data) = (self.sockets[n].clone(), self.data(n));
+        let (addr, data) = (self.listen_addresses[n].clone(), self.data(n));
         let settings = Settings { addr, data, ..self.settings.clone() };
         self.options.advertise_addr = Some(address.to_owned());
         let pages_of = self.pages_of.get_mut().unwrap_or_else(PoisonError::into_inner);

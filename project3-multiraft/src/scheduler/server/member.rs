@@ -18,7 +18,7 @@ use tonic::Status;
 use super::Disk;
 use super::driver::{Driver, INCOMPLETE_ANSWER_TIMEOUT, Persistence};
 use super::links::Links;
-use super::start::{MIXED, advise};
+use super::start::{RAW_ONLY_REFUSAL, advise};
 use crate::process::AnyError;
 use crate::scheduler::replicated::{Member, Needs, Pairs, Round, Setup, Ticket};
 use crate::scheduler::{Cluster, Config, saved};
@@ -34,14 +34,14 @@ const REFUSAL_DELAY: Duration = Duration::from_millis(120);
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The last advice of an error, after the safe ones.
-const REBUILD: &str =
+const REBUILD_ADVICE: &str =
     "stop all members, move their directories aside, and run `tinykv recover-scheduler`";
 
 /// The number of entries between two snapshots.
 const ENTRIES_PER_SNAPSHOT: u64 = 1024;
 
 /// The maximum bytes that a leader without a majority proposes.
-const UNCOMMITTED_BYTES: u64 = 16 << 20;
+const MAX_UNCOMMITTED_BYTES: u64 = 16 << 20;
 
 /// A member, and the calls that wait for its tickets.
 pub(super) struct Replicated {
@@ -67,7 +67,7 @@ impl Replicated {
             heartbeat_tick: 2,
             pre_vote: true,
             check_quorum: true,
-            max_uncommitted_size: UNCOMMITTED_BYTES,
+            max_uncommitted_size: MAX_UNCOMMITTED_BYTES,
             ..raftcore::Config::new(seed.max(1))
         };
         Extras::keep_written(&mut raft);
@@ -85,7 +85,7 @@ impl Replicated {
             return Err(format!(
                 "this directory belongs to the member at {known}, not at {address}. Start it there. \
                  To move one member, run `tinykv ctl remove-scheduler {known}`, and start it on an \
-                 empty directory. Only if most addresses have changed, {REBUILD}"
+                 empty directory. Only if most addresses have changed, {REBUILD_ADVICE}"
             )
             .into());
         }
@@ -93,7 +93,7 @@ impl Replicated {
             && member.known_address().is_some()
             && member.saved(saved::RAW_ONLY).is_none()
         {
-            return Err(MIXED.into());
+            return Err(RAW_ONLY_REFUSAL.into());
         }
         Ok(Replicated { member, waiting: BTreeMap::new() })
     }
@@ -118,7 +118,7 @@ fn not_leader(member: &Member) -> Status {
         Some((_, leader)) => format!("not leader: the scheduler's leader is {leader}"),
         None => format!(
             "not leader: this member knows of none. Start a majority of the members, or all of them \
-             for the first start. Only if most have lost their data, {REBUILD}"
+             for the first start. Only if most have lost their data, {REBUILD_ADVICE}"
         ),
     })
 }
@@ -236,7 +236,7 @@ impl Driver {
             };
             (replicated.member.remove(address), Confirmation::of(persistence, Needs::AllWrites))
         };
-        self.work.notify_one();
+        self.wake_member.notify_one();
         confirmation.wait(self.stop()).await.map(|()| proposed)
     }
 
@@ -257,7 +257,7 @@ impl Driver {
         loop {
             let is_tick = tokio::select! {
                 goes_on = beats.wait() => if goes_on { true } else { break },
-                () = self.work.notified() => false,
+                () = self.wake_member.notified() => false,
                 Some(saved) = saving.join_next() => {
                     idle = Some(saved??);
                     self.member(Member::on_saved).transpose().map_err(replace)?;

@@ -24,8 +24,8 @@ use crate::scheduler::{Cluster, Config, Write, saved};
 const TICK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The refusal of `--raw-only` for an existing cluster.
-pub(super) const MIXED: &str = "--raw-only is chosen when a cluster is created, and this directory \
-    holds a mixed one. Leave it out, or create a new cluster on empty directories";
+pub(super) const RAW_ONLY_REFUSAL: &str = "--raw-only is chosen when a cluster is created, and \
+    this directory holds a mixed one. Leave it out, or create a new cluster on empty directories";
 
 /// A running scheduler.
 pub struct Scheduler {
@@ -166,7 +166,7 @@ fn open(
     let is_member = has_member(&disk.log())?;
     let mut data = if is_member { Vec::new() } else { disk.load().map_err(advise)? };
     if options.raw_only && !data.is_empty() && !data.contains(&saved::raw_only()) {
-        return Err(MIXED.into());
+        return Err(RAW_ONLY_REFUSAL.into());
     }
     if is_member || options.members.len() > 1 {
         let mut options = options.clone();

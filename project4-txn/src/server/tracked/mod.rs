@@ -36,7 +36,7 @@ pub(super) use skip::{Skipping, Writer};
 /// One term of one region.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Leadership {
-    region: u64,
+    region_id: u64,
     term: u64,
 }
 
@@ -86,7 +86,7 @@ struct State {
     /// The runs of each [`RunKind`].
     runs: [Runs; 2],
     /// The number of writes with changes that have ended.
-    clock: u64,
+    write_clock: u64,
     /// The lowest timestamp among the new records of each region.
     oldest_records: BTreeMap<u64, TimeStamp>,
 }
@@ -156,7 +156,7 @@ impl<'t> InFlight<'t> {
             Modify::Put { cf: CF_WRITE, key, .. } => split_version(key).map(|(_, ts)| ts),
             _ => None,
         });
-        let leadership = Leadership { region: region_of(context), term: context.term };
+        let leadership = Leadership { region_id: region_of(context), term: context.term };
         InFlight {
             tracker,
             leadership,
@@ -194,15 +194,15 @@ impl Drop for InFlight<'_> {
         if self.stripes.iter().any(|stripes| !stripes.is_empty()) {
             let uncertain = (!self.is_definite).then_some(self.leadership);
             let mut state = self.tracker.state();
-            state.clock += 1;
-            let clock = state.clock;
+            state.write_clock += 1;
+            let clock = state.write_clock;
             for (runs, stripes) in state.runs.iter_mut().zip(&self.stripes) {
                 runs.end_change(stripes, clock, uncertain);
             }
         }
         if let Some(ts) = self.oldest_record {
             let mut state = self.tracker.state();
-            let oldest = state.oldest_records.entry(self.leadership.region).or_insert(ts);
+            let oldest = state.oldest_records.entry(self.leadership.region_id).or_insert(ts);
             *oldest = ts.min(*oldest);
         }
     }

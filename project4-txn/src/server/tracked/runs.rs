@@ -29,30 +29,30 @@ const MAX_RUNS: usize = 4096;
 pub(super) struct ReaderStart {
     pub(super) leadership: Leadership,
     /// The tracker's clock before the snapshot was taken.
-    pub(super) clock: u64,
+    pub(super) write_clock: u64,
 }
 
 struct Run {
     /// The engine key of the newest record.
-    first: Vec<u8>,
+    newest_key: Vec<u8>,
     /// The earliest reader that may use the run.
-    since: ReaderStart,
+    earliest_reader: ReaderStart,
 }
 
 #[derive(Default)]
 struct Stripe {
-    in_flight: usize,
+    writes_in_flight: usize,
     /// The clock at the end of the last change.
-    changed: u64,
+    last_change_clock: u64,
     /// For each region, the last term that had a change with an unknown outcome.
-    uncertain: BTreeMap<u64, u64>,
+    uncertain_term_by_region: BTreeMap<u64, u64>,
 }
 
 /// The runs of a store. They never overlap.
 #[derive(Default)]
 pub(super) struct Runs {
     /// The runs, by the engine key of their oldest record.
-    by_last: BTreeMap<Vec<u8>, Run>,
+    by_oldest_key: BTreeMap<Vec<u8>, Run>,
     stripes: BTreeMap<usize, Stripe>,
 }
 
@@ -66,39 +66,44 @@ impl Runs {
     /// Returns the first and last engine key of the run around a record, if the reader may use it.
     pub(super) fn around(&self, record: &[u8], reader: ReaderStart) -> Option<(Vec<u8>, Vec<u8>)> {
         let (last, run) = self.overlapping(record, record)?;
-        let usable = run.since.leadership == reader.leadership && run.since.clock <= reader.clock;
-        usable.then(|| (run.first.clone(), last.clone()))
+        let usable = run.earliest_reader.leadership == reader.leadership
+            && run.earliest_reader.write_clock <= reader.write_clock;
+        usable.then(|| (run.newest_key.clone(), last.clone()))
     }
 
     /// Adds a run that a reader has found, unless the reader may have missed a change.
     pub(super) fn add(&mut self, first: Vec<u8>, last: Vec<u8>, reader: ReaderStart) {
-        let Leadership { region, term } = reader.leadership;
+        let Leadership { region_id: region, term } = reader.leadership;
         let stripe = self.stripes.entry(stripe_of(&first)).or_default();
-        let is_uncertain = stripe.uncertain.get(&region).is_some_and(|last| *last >= term);
-        if stripe.in_flight > 0 || stripe.changed > reader.clock || is_uncertain {
+        let is_uncertain =
+            stripe.uncertain_term_by_region.get(&region).is_some_and(|last| *last >= term);
+        if stripe.writes_in_flight > 0
+            || stripe.last_change_clock > reader.write_clock
+            || is_uncertain
+        {
             return;
         }
-        let since = ReaderStart { clock: stripe.changed, ..reader };
+        let since = ReaderStart { write_clock: stripe.last_change_clock, ..reader };
         self.remove(&first, &last);
-        if self.by_last.len() == MAX_RUNS {
-            self.by_last.clear();
+        if self.by_oldest_key.len() == MAX_RUNS {
+            self.by_oldest_key.clear();
         }
-        self.by_last.insert(last, Run { first, since });
+        self.by_oldest_key.insert(last, Run { newest_key: first, earliest_reader: since });
     }
 
     /// Begins the change of a record. Pass the returned stripe to [`Runs::end_change`].
     pub(super) fn begin_change(&mut self, record: &[u8]) -> usize {
         self.remove(record, record);
         let stripe = stripe_of(record);
-        self.stripes.entry(stripe).or_default().in_flight += 1;
+        self.stripes.entry(stripe).or_default().writes_in_flight += 1;
         stripe
     }
 
     /// Works like [`Runs::begin_change`], for a write that may change any record.
     pub(super) fn begin_change_of_all(&mut self) -> Range<usize> {
-        self.by_last.clear();
+        self.by_oldest_key.clear();
         for stripe in 0..STRIPE_COUNT {
-            self.stripes.entry(stripe).or_default().in_flight += 1;
+            self.stripes.entry(stripe).or_default().writes_in_flight += 1;
         }
         0..STRIPE_COUNT
     }
@@ -112,23 +117,23 @@ impl Runs {
     ) {
         for &stripe in stripes {
             let stripe = self.stripes.entry(stripe).or_default();
-            stripe.in_flight -= 1;
-            stripe.changed = clock;
-            if let Some(Leadership { region, term }) = uncertain {
-                let last = stripe.uncertain.entry(region).or_default();
+            stripe.writes_in_flight -= 1;
+            stripe.last_change_clock = clock;
+            if let Some(Leadership { region_id: region, term }) = uncertain {
+                let last = stripe.uncertain_term_by_region.entry(region).or_default();
                 *last = term.max(*last);
             }
         }
     }
 
     fn overlapping(&self, first: &[u8], last: &[u8]) -> Option<(&Vec<u8>, &Run)> {
-        let next = self.by_last.range::<[u8], _>((Included(first), Unbounded)).next();
-        next.filter(|(_, run)| &run.first[..] <= last)
+        let next = self.by_oldest_key.range::<[u8], _>((Included(first), Unbounded)).next();
+        next.filter(|(_, run)| &run.newest_key[..] <= last)
     }
 
     fn remove(&mut self, first: &[u8], last: &[u8]) {
         while let Some(key) = self.overlapping(first, last).map(|(key, _)| key.clone()) {
-            self.by_last.remove(&key);
+            self.by_oldest_key.remove(&key);
         }
     }
 }

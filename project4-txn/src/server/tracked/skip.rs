@@ -61,10 +61,10 @@ impl<S: Storage> Storage for Skipping<S> {
 
     async fn reader(&self, context: &Context) -> Result<Self::Reader> {
         // Read the clock first, so that the snapshot contains all changes up to this value.
-        let clock = self.tracker.as_ref().map_or(0, |tracker| tracker.state().clock);
+        let clock = self.tracker.as_ref().map_or(0, |tracker| tracker.state().write_clock);
         let reader = self.storage.reader(context).await?;
-        let leadership = Leadership { region: region_of(context), term: reader.term() };
-        let opened = ReaderStart { leadership, clock };
+        let leadership = Leadership { region_id: region_of(context), term: reader.term() };
+        let opened = ReaderStart { leadership, write_clock: clock };
         Ok(SkipReader { reader, tracker: self.tracker.clone(), opened, writer: self.writer })
     }
 }

@@ -15,7 +15,7 @@ use crate::server::grpc::wire::Incoming;
 pub(super) const MAX_COMMANDS: usize = 16_384;
 
 /// The longest key of a protobuf field, in bytes.
-const KEY_LEN: usize = 5;
+const MAX_FIELD_KEY_BYTES: usize = 5;
 
 /// One command, still encoded.
 #[derive(Debug, PartialEq)]
@@ -89,7 +89,7 @@ async fn read_command(
     room: &mut usize,
 ) -> Result<Command, Status> {
     let fits = len <= *room;
-    let kept = incoming.take(if fits { len } else { len.min(KEY_LEN) }).await?;
+    let kept = incoming.take(if fits { len } else { len.min(MAX_FIELD_KEY_BYTES) }).await?;
     let kind = decode_key(&mut &kept[..]).map_or(0, |(kind, _)| kind);
     if fits {
         *room -= len;

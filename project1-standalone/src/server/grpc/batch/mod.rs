@@ -69,7 +69,7 @@ const MAX_ANSWERS_PER_FRAME: usize = 64;
 const FRAMING_BYTES: usize = 32;
 
 /// The longest delay that an empty command can ask for.
-const MAX_DELAY: Duration = Duration::from_secs(10);
+const MAX_EMPTY_COMMAND_DELAY: Duration = Duration::from_secs(10);
 
 /// A service whose calls can arrive as commands. Clones share the same service.
 pub trait Commands: Clone + Send + Sync + 'static {
@@ -155,17 +155,20 @@ fn answer_frames<C: Commands>(
             ended = take_in(Arc::new(service), Incoming::new(body), budget, &done) => ended,
         }
     });
-    stream::try_unfold(Answers { done: answers, held: None, reader }, async |mut answers| {
-        if let Some(frame) = answers.frame().await {
-            return Ok(Some((frame, answers)));
-        }
-        answers.reader.await.unwrap_or(Ok(())).map(|()| None)
-    })
+    stream::try_unfold(
+        Answers { done: answers, first_of_next_frame: None, command_reader: reader },
+        async |mut answers| {
+            if let Some(frame) = answers.frame().await {
+                return Ok(Some((frame, answers)));
+            }
+            answers.command_reader.await.unwrap_or(Ok(())).map(|()| None)
+        },
+    )
 }
 
 /// The encoded answer to one command.
 struct Answer {
-    number: u64,
+    request_id: u64,
     /// The field of `BatchCommandsResponse.Response` and the parts of its content, if there is one.
     content: Option<(u32, Vec<Bytes>)>,
     /// Holds the command's share of the budget.
@@ -176,16 +179,16 @@ struct Answer {
 struct Answers {
     done: mpsc::Receiver<Answer>,
     /// An answer that did not fit into the last frame.
-    held: Option<Answer>,
+    first_of_next_frame: Option<Answer>,
     /// The task that reads the commands. Its result is the status of the stream.
-    reader: JoinHandle<Result<(), Status>>,
+    command_reader: JoinHandle<Result<(), Status>>,
 }
 
 impl Answers {
     /// Returns the next frame, with all answers that are ready, up to the limits. Returns `None` if
     /// no command is running and none will come.
     async fn frame(&mut self) -> Option<Vec<Bytes>> {
-        let mut next = match self.held.take() {
+        let mut next = match self.first_of_next_frame.take() {
             Some(held) => Some(held),
             None => Some(self.done.recv().await?),
         };
@@ -194,12 +197,12 @@ impl Answers {
             let len: usize = answer.content.iter().flat_map(|(_, all)| all).map(Bytes::len).sum();
             bytes += len + FRAMING_BYTES;
             if bytes > CLIENT_MESSAGE_LEN && !numbers.is_empty() {
-                self.held = Some(answer);
+                self.first_of_next_frame = Some(answer);
                 break;
             }
             parts.push(response_head(answer.content.as_ref().map(|(kind, _)| *kind), len));
             parts.extend(answer.content.into_iter().flat_map(|(_, all)| all));
-            numbers.push(answer.number);
+            numbers.push(answer.request_id);
             shares.push(answer.admitted);
             next = if numbers.len() < MAX_ANSWERS_PER_FRAME {
                 self.done.try_recv().ok()
@@ -249,7 +252,7 @@ async fn take_in<C: Commands>(
                 Err(status) => {
                     let content = refusals.answer(kind, &status).map(|error| (kind, vec![error]));
                     // An error means that the client has disconnected.
-                    let _ = done.send(Answer { number, content, admitted: None }).await;
+                    let _ = done.send(Answer { request_id: number, content, admitted: None }).await;
                     continue;
                 }
             };
@@ -262,7 +265,9 @@ async fn take_in<C: Commands>(
                     Err(status) => refusals.answer(kind, &status).map(|error| vec![error]),
                 };
                 let content = parts.map(|parts| (kind, parts));
-                let _ = done.send(Answer { number, content, admitted: Some(admitted) }).await;
+                let _ = done
+                    .send(Answer { request_id: number, content, admitted: Some(admitted) })
+                    .await;
             });
         }
     }
@@ -300,8 +305,8 @@ fn log_end(status: &Status) {
 }
 
 /// Runs the empty command, with which clients measure the stream. It waits for the requested time,
-/// but at most [`MAX_DELAY`].
+/// but at most [`MAX_EMPTY_COMMAND_DELAY`].
 async fn wait(request: BatchCommandsEmptyRequest) -> Answered {
-    sleep(Duration::from_millis(request.delay_time).min(MAX_DELAY)).await;
+    sleep(Duration::from_millis(request.delay_time).min(MAX_EMPTY_COMMAND_DELAY)).await;
     Answered::Empty(BatchCommandsEmptyResponse { test_id: request.test_id })
 }

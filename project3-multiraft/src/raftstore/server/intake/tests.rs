@@ -13,12 +13,16 @@ use super::*;
 const MIB: u64 = 1 << 20;
 
 /// Writes wait above 2 MiB here, and one [`large`] write may take 4 MiB.
-const SHORT: Room =
-    Room { level: Some(Shortage::Floor), is_tight: true, bytes: 8 * MIB, reusable_bytes: 0 };
-const FULL: Room = Room { level: Some(Shortage::Full), bytes: 0, ..SHORT };
+const SHORT: Room = Room {
+    shortage: Some(Shortage::Floor),
+    is_tight: true,
+    bytes_above_margin: 8 * MIB,
+    reusable_bytes: 0,
+};
+const FULL: Room = Room { shortage: Some(Shortage::Full), bytes_above_margin: 0, ..SHORT };
 
-const WRITING: Progress = Progress { is_busy: true, is_synced: false, ..Progress::DONE };
-const AWAITING: Progress = Progress { awaits_majority: true, ..Progress::DONE };
+const WRITING: Progress = Progress { is_busy: true, is_synced: false, ..Progress::NOTHING_PENDING };
+const AWAITING: Progress = Progress { awaits_majority: true, ..Progress::NOTHING_PENDING };
 
 fn deletes(cf: &'static str, keys: u32) -> RaftCmdRequest {
     let delete = |n| Modify::Delete { cf, key: format!("x{n}").into_bytes() };
@@ -65,7 +69,7 @@ fn three_stores_do_not_wait_for_each_other() {
     for store in &mut stores {
         store.tick(SHORT, WRITING);
         assert!(store.delays_entries());
-        store.tick(SHORT, Progress::DONE);
+        store.tick(SHORT, Progress::NOTHING_PENDING);
         assert!(!store.delays_writes());
     }
 }
@@ -74,20 +78,20 @@ fn three_stores_do_not_wait_for_each_other() {
 fn a_proposal_holds_entries_from_its_commit_until_its_sync() {
     let mut intake = Intake::new(SHORT);
     intake.propose(&large());
-    for _ in 0..3 * SYNC_TICKS {
+    for _ in 0..3 * MAX_IDLE_WAIT_TICKS {
         intake.tick(SHORT, WRITING);
         assert!(intake.delays_entries(), "the store must keep waiting for a slow disk");
     }
-    intake.tick(SHORT, Progress::DONE);
+    intake.tick(SHORT, Progress::NOTHING_PENDING);
     assert!(!intake.delays_writes());
 }
 
 #[test]
 fn a_proposal_holds_writes_however_long_its_own_log_takes() {
-    let logging = Progress { logs_proposal: true, awaits_majority: true, ..WRITING };
+    let logging = Progress { has_unlogged_proposal: true, awaits_majority: true, ..WRITING };
     let mut intake = Intake::new(SHORT);
     intake.propose(&large());
-    for _ in 0..3 * SYNC_TICKS {
+    for _ in 0..3 * MAX_IDLE_WAIT_TICKS {
         intake.tick(SHORT, logging);
         assert!(intake.delays_writes(), "a slow log is not a missing majority");
         assert!(!intake.delays_entries(), "the other leaders need this follower");
@@ -99,7 +103,7 @@ fn a_region_without_a_majority_does_not_hold_writes_forever() {
     for progress in [AWAITING, Progress { awaits_majority: true, ..WRITING }] {
         let mut intake = Intake::new(SHORT);
         intake.propose(&large());
-        for _ in 0..SYNC_TICKS {
+        for _ in 0..MAX_IDLE_WAIT_TICKS {
             assert!(intake.delays_writes());
             intake.tick(SHORT, progress);
         }
@@ -110,7 +114,7 @@ fn a_region_without_a_majority_does_not_hold_writes_forever() {
 #[test]
 fn a_tight_disk_paces_writes_even_without_a_level() {
     for is_tight in [false, true] {
-        let room = Room { level: None, is_tight, ..SHORT };
+        let room = Room { shortage: None, is_tight, ..SHORT };
         let mut leader = Intake::new(room);
         leader.propose(&large());
         assert_eq!(leader.delays_writes(), is_tight);
@@ -126,9 +130,9 @@ fn a_full_follower_ignores_a_leader_whose_entries_it_has_dropped() {
     assert!(intake.admits(&from_leader(1, &[deletes(CF_LOCK, 1)])), "a transaction must end");
     assert!(!intake.admits(&from_leader(1, &[deletes(CF_DEFAULT, 1)])));
     assert!(intake.admits(&from_leader(2, &[])), "another leader is heard");
-    for _ in 0..RETRY_TICKS {
+    for _ in 0..IGNORED_LEADER_RETRY_TICKS {
         assert!(!intake.admits(&from_leader(1, &[])));
-        intake.tick(FULL, Progress::DONE);
+        intake.tick(FULL, Progress::NOTHING_PENDING);
     }
     assert!(intake.admits(&from_leader(1, &[])));
 }
@@ -141,7 +145,7 @@ fn snapshots_share_the_room_until_their_claims_end() {
     assert!(intake.admits_part(&snapshot(1, 2 * MIB)), "a second part needs no more room");
     for _ in 0..SPACE_RESERVATION_TICKS {
         assert!(!intake.admits_part(&snapshot(2, 1)));
-        intake.tick(SHORT, Progress::DONE);
+        intake.tick(SHORT, Progress::NOTHING_PENDING);
     }
     assert!(intake.admits_part(&snapshot(2, 1)));
 }

@@ -18,13 +18,13 @@ use crate::client::transaction::Failed;
 const INITIAL_BALANCE: i64 = 100;
 
 /// The maximum amount of a transfer.
-const MAX_AMOUNT: i64 = 10;
+const MAX_TRANSFER_AMOUNT: i64 = 10;
 
 /// The percentage of sums among the operations.
-const SUM_PERCENT: u32 = 10;
+const SUM_OPERATIONS_PERCENT: u32 = 10;
 
 /// The range of keys that contains all accounts.
-const ACCOUNTS: (&[u8], &[u8]) = (b"bank/", b"bank0");
+const ACCOUNT_KEY_RANGE: (&[u8], &[u8]) = (b"bank/", b"bank0");
 
 fn account(n: u64) -> Vec<u8> {
     format!("bank/{n:010}").into_bytes()
@@ -50,7 +50,7 @@ impl Load {
     async fn close_accounts(&self) -> Result<(), Failed> {
         loop {
             let mut txn = self.begin().await?;
-            let old = txn.scan(&account(self.records), ACCOUNTS.1, 1_000).await?;
+            let old = txn.scan(&account(self.initial_records), ACCOUNT_KEY_RANGE.1, 1_000).await?;
             if old.is_empty() {
                 return Ok(());
             }
@@ -65,12 +65,12 @@ impl Load {
         &self,
         rng: &mut ChaCha8Rng,
     ) -> Result<Kind, OperationError> {
-        if rng.random_range(0..100) < SUM_PERCENT {
+        if rng.random_range(0..100) < SUM_OPERATIONS_PERCENT {
             return self.sum().await.map(|()| Kind::Sum);
         }
-        let from = uniform(rng, self.records);
-        let to = (from + 1 + uniform(rng, self.records - 1)) % self.records;
-        let amount = rng.random_range(1..=MAX_AMOUNT);
+        let from = uniform(rng, self.initial_records);
+        let to = (from + 1 + uniform(rng, self.initial_records - 1)) % self.initial_records;
+        let amount = rng.random_range(1..=MAX_TRANSFER_AMOUNT);
         loop {
             match self.transfer(from, to, amount).await {
                 Ok(()) => return Ok(Kind::Transfer),
@@ -98,17 +98,20 @@ impl Load {
     async fn sum(&self) -> Result<(), OperationError> {
         let failed = |failed: Failed| OperationError::Error(failed.to_string());
         let mut txn = self.begin().await.map_err(failed)?;
-        let accounts = txn.scan(ACCOUNTS.0, ACCOUNTS.1, u32::MAX).await.map_err(failed)?;
+        let accounts =
+            txn.scan(ACCOUNT_KEY_RANGE.0, ACCOUNT_KEY_RANGE.1, u32::MAX).await.map_err(failed)?;
         let sum: i64 = accounts.iter().filter_map(|(_, value)| number(value)).sum();
-        let (count, expected) =
-            (accounts.len() as u64, i64::try_from(self.records).unwrap_or(0) * INITIAL_BALANCE);
-        if count == self.records && sum == expected {
+        let (count, expected) = (
+            accounts.len() as u64,
+            i64::try_from(self.initial_records).unwrap_or(0) * INITIAL_BALANCE,
+        );
+        if count == self.initial_records && sum == expected {
             return Ok(());
         }
         Err(OperationError::Wrong(format!(
             "the bank is wrong: at {} there are {count} accounts with {sum} in all; it began with {} accounts and {expected}",
             txn.start(),
-            self.records
+            self.initial_records
         )))
     }
 }

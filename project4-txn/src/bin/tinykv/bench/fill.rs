@@ -21,7 +21,7 @@ use crate::AnyError;
 use crate::client::Backoff;
 
 /// The maximum number of records in one request or transaction, and their maximum size in bytes.
-const BATCH: (usize, usize) = (64, 64 << 10);
+const MAX_BATCH_RECORDS_AND_BYTES: (usize, usize) = (64, 64 << 10);
 
 /// The number of concurrent loaders.
 const CONCURRENT_LOADERS: u32 = 16;
@@ -32,8 +32,8 @@ type Part = (Vec<u8>, Vec<Vec<u8>>);
 /// The numbers of records that the loaders have taken, and that they have written.
 #[derive(Default)]
 struct Counts {
-    taken: AtomicU64,
-    written: AtomicU64,
+    taken_records: AtomicU64,
+    written_records: AtomicU64,
 }
 
 impl Load {
@@ -58,21 +58,25 @@ impl Load {
                     }
                     None => return Ok(()),
                 },
-                () = seconds.next() => tell(seconds.look(counts.written.load(Ordering::Relaxed), 0)),
+                () = seconds.next() => {
+                    let written = counts.written_records.load(Ordering::Relaxed);
+                    tell(seconds.look(written, 0));
+                }
             }
         }
     }
 
     /// Returns the maximum number of records in a request.
     pub(super) fn batch(&self) -> usize {
-        (BATCH.1 / (self.value_size as usize + 64)).clamp(1, BATCH.0)
+        (MAX_BATCH_RECORDS_AND_BYTES.1 / (self.value_size as usize + 64))
+            .clamp(1, MAX_BATCH_RECORDS_AND_BYTES.0)
     }
 
     /// Takes the numbers of the next records. Returns `None` if none are left.
     fn take(&self, counts: &Counts, batches: usize) -> Option<Range<u64>> {
         let count = (self.batch() * batches.max(1)) as u64;
-        let first = counts.taken.fetch_add(count, Ordering::Relaxed);
-        (first < self.records).then(|| first..self.records.min(first + count))
+        let first = counts.taken_records.fetch_add(count, Ordering::Relaxed);
+        (first < self.initial_records).then(|| first..self.initial_records.min(first + count))
     }
 
     async fn run_loader(&self, counts: &Counts, mut rng: ChaCha8Rng) -> Result<(), AnyError> {
@@ -80,7 +84,7 @@ impl Load {
             // Accounts with adjacent numbers have adjacent keys.
             while let Some(Range { start, end }) = self.take(counts, 1) {
                 self.open_accounts(start, end).await?;
-                counts.written.fetch_add(end - start, Ordering::Relaxed);
+                counts.written_records.fetch_add(end - start, Ordering::Relaxed);
             }
         }
         while let Some(numbers) = self.take(counts, self.client.known_regions()) {
@@ -92,7 +96,7 @@ impl Load {
                     Workload::Raw(_) => self.put_part(part, &mut rng).await?,
                     _ => self.commit_part(part, &mut rng).await?,
                 }
-                counts.written.fetch_add(count, Ordering::Relaxed);
+                counts.written_records.fetch_add(count, Ordering::Relaxed);
             }
         }
         Ok(())

@@ -39,9 +39,9 @@ impl Load {
             (Mix::D | Mix::E, _) => Kind::Insert,
             (Mix::F, _) => Kind::ReadModifyWrite,
         };
-        let rows = self.rows.load(Ordering::Relaxed);
+        let rows = self.current_records.load(Ordering::Relaxed);
         let n = match kind {
-            Kind::Insert => self.rows.fetch_add(1, Ordering::Relaxed),
+            Kind::Insert => self.current_records.fetch_add(1, Ordering::Relaxed),
             _ if mix == Mix::D => latest(rng, rows),
             _ => zipfian(rng, rows),
         };

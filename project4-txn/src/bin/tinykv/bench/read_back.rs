@@ -27,7 +27,7 @@ use super::records::value;
 use super::run::{Kind, Load, OperationError};
 
 /// The percentage of checks among the operations.
-const CHECK_PERCENT: u32 = 10;
+const CHECK_OPERATIONS_PERCENT: u32 = 10;
 
 /// The state of a run, for its report and for the dashboard.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub struct Summary {
     /// The number of writes that ended without an acknowledgement.
     pub unknown: u64,
     /// The longest time for which a client is now waiting for a success.
-    pub waiting: Duration,
+    pub longest_current_wait: Duration,
     /// The longest such wait that has ended.
     pub longest_wait: Duration,
 }
@@ -48,14 +48,14 @@ pub struct Summary {
 #[derive(Default)]
 pub(super) struct Writes {
     /// The number of the next write.
-    next: u64,
+    next_number: u64,
     /// The writes that are running or unknown.
     unacknowledged: BTreeSet<u64>,
-    unknown: u64,
+    unknown_count: u64,
     /// The acknowledged writes that no check has found yet.
     unread: BTreeSet<u64>,
     /// The first write of the next check.
-    cursor: u64,
+    next_number_to_check: u64,
     /// The time since which each client is waiting for a success.
     waiting_since: BTreeMap<u32, Instant>,
     longest_wait: Duration,
@@ -64,8 +64,8 @@ pub(super) struct Writes {
 impl Writes {
     /// Returns the number for a new write.
     fn begin(&mut self) -> u64 {
-        let number = self.next;
-        self.next += 1;
+        let number = self.next_number;
+        self.next_number += 1;
         self.unacknowledged.insert(number);
         number
     }
@@ -77,9 +77,9 @@ impl Writes {
 
     /// Returns the next portion of the round. After the newest write, the next round begins.
     fn next_portion(&mut self, len: u64) -> Range<u64> {
-        let start = self.cursor;
-        let end = self.next.min(start + len);
-        self.cursor = if end == self.next { 0 } else { end };
+        let start = self.next_number_to_check;
+        let end = self.next_number.min(start + len);
+        self.next_number_to_check = if end == self.next_number { 0 } else { end };
         start..end
     }
 
@@ -89,12 +89,17 @@ impl Writes {
     }
 
     fn summary(&self) -> Summary {
-        let acknowledged = self.next - self.unacknowledged.len() as u64;
+        let acknowledged = self.next_number - self.unacknowledged.len() as u64;
         Summary {
             acknowledged,
             read_back: acknowledged - self.unread.len() as u64,
-            unknown: self.unknown,
-            waiting: self.waiting_since.values().map(Instant::elapsed).max().unwrap_or_default(),
+            unknown: self.unknown_count,
+            longest_current_wait: self
+                .waiting_since
+                .values()
+                .map(Instant::elapsed)
+                .max()
+                .unwrap_or_default(),
             longest_wait: self.longest_wait,
         }
     }
@@ -135,7 +140,8 @@ impl Load {
         // After a failure the wait goes on, because the cluster has not recovered.
         let began = *self.writes().waiting_since.entry(client).or_insert_with(Instant::now);
         // A check of nothing would count as a success, even if the cluster refuses all writes.
-        let is_check = rng.random_range(0..100) < CHECK_PERCENT && self.summary().acknowledged > 0;
+        let is_check =
+            rng.random_range(0..100) < CHECK_OPERATIONS_PERCENT && self.summary().acknowledged > 0;
         let kind = if is_check {
             let portion = self.writes().next_portion(self.batch() as u64);
             self.check(portion).await?;
@@ -155,7 +161,7 @@ impl Load {
         let answer = raw_put(&self.client, self.key_of(number).into(), self.value_of(number)).await;
         match answer {
             Ok(()) => self.writes().acknowledge(number),
-            Err(_) => self.writes().unknown += 1,
+            Err(_) => self.writes().unknown_count += 1,
         }
         answer.map_err(OperationError::Error)
     }
@@ -193,7 +199,7 @@ impl Load {
     /// # Errors
     /// A write is lost, or the cluster does not answer.
     pub(super) async fn last_round(&self) -> Result<(), String> {
-        let count = self.writes().next;
+        let count = self.writes().next_number;
         for start in (0..count).step_by(self.batch()) {
             let end = count.min(start + self.batch() as u64);
             self.check(start..end).await.map_err(|error| match error {

@@ -18,7 +18,7 @@ pub(super) fn tell(text: &str) {
 /// Prints the progress. In a terminal, it overwrites the line; otherwise, it prints one every ten
 /// seconds.
 pub(super) fn line(progress: Progress) {
-    let Progress { elapsed, done, per_second, failed } = progress;
+    let Progress { elapsed, succeeded: done, per_second, failed } = progress;
     let seconds = elapsed.as_secs();
     let text = format!("{seconds:>4} s  {done:>9} done  {per_second:>9.0}/s  {failed} failed");
     if io::stderr().is_terminal() {
@@ -59,10 +59,10 @@ pub(super) fn table(args: &Args, outcome: &Outcome) -> String {
         "{:<18}{:>10}{:>10}{:>9}{:>9}{:>9}{:>9}{:>9}{:>9}",
         "operation", "done", "per s", "mean", "p50", "p95", "p99", "p99.9", "max"
     );
-    for (kind, times) in &outcome.times {
+    for (kind, times) in &outcome.latencies {
         row(&mut text, kind.name(), times, seconds);
     }
-    if outcome.times.len() > 1 {
+    if outcome.latencies.len() > 1 {
         row(&mut text, "all", &all(outcome), seconds);
     }
     let _ = write!(text, "\nfailed {}", outcome.failed);
@@ -110,8 +110,11 @@ pub(super) fn json(args: &Args, outcome: &Outcome) -> Value {
             "max_us": times.max(),
         })
     };
-    let operations: serde_json::Map<_, _> =
-        outcome.times.iter().map(|(kind, times)| (kind.name().to_owned(), one(times))).collect();
+    let operations: serde_json::Map<_, _> = outcome
+        .latencies
+        .iter()
+        .map(|(kind, times)| (kind.name().to_owned(), one(times)))
+        .collect();
     let mut result = json!({
         "workload": name(args.workload),
         "clients": args.clients,
@@ -136,7 +139,7 @@ pub(super) fn json(args: &Args, outcome: &Outcome) -> Value {
 
 fn all(outcome: &Outcome) -> Histogram<u64> {
     let mut all = Histogram::new(3).expect("3 is between 0 and 5");
-    for (_, times) in &outcome.times {
+    for (_, times) in &outcome.latencies {
         // The histogram resizes itself, so this cannot fail.
         let _ = all.add(times);
     }

@@ -68,21 +68,21 @@ pub struct Load {
     pub(super) client: Arc<Client>,
     pub(super) workload: Workload,
     pub(super) clients: u32,
-    pub(super) seconds: Option<u64>,
-    pub(super) count: Option<u64>,
+    pub(super) max_seconds: Option<u64>,
+    pub(super) max_operations: Option<u64>,
     pub(super) value_size: u32,
     pub(super) protocol: Protocol,
     pub(super) seed: u64,
     /// The initial number of records.
-    pub(super) records: u64,
+    pub(super) initial_records: u64,
     /// The current number of records, including inserts that are still running.
-    pub(super) rows: AtomicU64,
+    pub(super) current_records: AtomicU64,
     pub(super) conflicts: AtomicU64,
     /// The start of the run, in Unix milliseconds.
     pub(super) began_at_ms: u64,
     /// The writes of `read-back`. The mutex is never held across a wait.
     pub(super) writes: Mutex<Writes>,
-    done: AtomicU64,
+    succeeded: AtomicU64,
     failed: AtomicU64,
     stop: AtomicBool,
 }
@@ -93,7 +93,7 @@ pub struct Progress {
     /// The time since the start.
     pub elapsed: Duration,
     /// The number of successful operations.
-    pub done: u64,
+    pub succeeded: u64,
     /// The number of operations per second since the last report.
     pub per_second: f64,
     /// The number of failed operations.
@@ -105,7 +105,7 @@ pub struct Outcome {
     /// The duration of the run.
     pub elapsed: Duration,
     /// The durations of successful operations in microseconds, for each kind that occurred.
-    pub times: Vec<(Kind, Histogram<u64>)>,
+    pub latencies: Vec<(Kind, Histogram<u64>)>,
     /// The number of failed operations.
     pub failed: u64,
     /// The text of the first error.
@@ -120,13 +120,13 @@ impl Load {
     /// Creates a run from the options.
     pub fn new(client: Arc<Client>, args: &Args) -> Load {
         Load {
-            seconds: Some(args.seconds),
-            count: args.count,
+            max_seconds: Some(args.seconds),
+            max_operations: args.count,
             value_size: args.value_size,
             protocol: args.protocol(),
             seed: args.seed,
-            records: args.records(),
-            rows: AtomicU64::new(args.records()),
+            initial_records: args.records(),
+            current_records: AtomicU64::new(args.records()),
             ..Load::endless(client, args.workload, args.clients)
         }
     }
@@ -138,17 +138,17 @@ impl Load {
             client,
             workload,
             clients,
-            seconds: None,
-            count: None,
+            max_seconds: None,
+            max_operations: None,
             value_size: DEFAULT_VALUE_BYTES,
             protocol: Protocol::TwoPhases,
             seed: 1,
-            records,
-            rows: AtomicU64::new(records),
+            initial_records: records,
+            current_records: AtomicU64::new(records),
             conflicts: AtomicU64::new(0),
             began_at_ms: SystemClock.unix_millis(),
             writes: Mutex::default(),
-            done: AtomicU64::new(0),
+            succeeded: AtomicU64::new(0),
             failed: AtomicU64::new(0),
             stop: AtomicBool::new(false),
         }
@@ -160,7 +160,9 @@ impl Load {
     }
 
     fn is_over(&self) -> bool {
-        let enough = self.count.is_some_and(|count| self.done.load(Ordering::Relaxed) >= count);
+        let enough = self
+            .max_operations
+            .is_some_and(|count| self.succeeded.load(Ordering::Relaxed) >= count);
         enough || self.stop.load(Ordering::Relaxed)
     }
 
@@ -177,7 +179,7 @@ pub(super) struct Seconds {
     ticks: Interval,
     began: Instant,
     /// The time of the last report, and the number of successful operations at that time.
-    last: (Instant, u64),
+    last_report: (Instant, u64),
 }
 
 impl Seconds {
@@ -185,7 +187,7 @@ impl Seconds {
         let (began, second) = (Instant::now(), Duration::from_secs(1));
         let mut ticks = interval_at(began + second, second);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        Seconds { ticks, began, last: (began, 0) }
+        Seconds { ticks, began, last_report: (began, 0) }
     }
 
     /// Waits for the next report.
@@ -197,17 +199,18 @@ impl Seconds {
     pub(super) fn look(&mut self, done: u64, failed: u64) -> Progress {
         let now = Instant::now();
         #[expect(clippy::cast_precision_loss)] // far below 2^52 operations per second
-        let per_second = (done - self.last.1) as f64 / (now - self.last.0).as_secs_f64();
-        self.last = (now, done);
-        Progress { elapsed: now - self.began, done, per_second, failed }
+        let per_second =
+            (done - self.last_report.1) as f64 / (now - self.last_report.0).as_secs_f64();
+        self.last_report = (now, done);
+        Progress { elapsed: now - self.began, succeeded: done, per_second, failed }
     }
 }
 
 /// The statistics of one client.
 struct Tally {
-    times: Vec<Option<Histogram<u64>>>,
+    latencies: Vec<Option<Histogram<u64>>>,
     first_error: Option<String>,
-    wrong: Option<String>,
+    wrong_result: Option<String>,
 }
 
 /// Runs the clients until the time or the number of operations is reached, and reports the progress
@@ -223,7 +226,7 @@ pub async fn run(load: &Arc<Load>, tell: impl Fn(Progress)) -> Result<Outcome, A
     }
     let mut tallies = Vec::new();
     let mut seconds = Seconds::begin();
-    let end = load.seconds.map(|seconds| began + Duration::from_secs(seconds));
+    let end = load.max_seconds.map(|seconds| began + Duration::from_secs(seconds));
     loop {
         let over = async {
             match end {
@@ -239,7 +242,7 @@ pub async fn run(load: &Arc<Load>, tell: impl Fn(Progress)) -> Result<Outcome, A
             () = over => load.stop.store(true, Ordering::Relaxed),
             () = seconds.next() => {
                 let failed = load.failed.load(Ordering::Relaxed);
-                tell(seconds.look(load.done.load(Ordering::Relaxed), failed));
+                tell(seconds.look(load.succeeded.load(Ordering::Relaxed), failed));
             }
         }
     }
@@ -255,14 +258,14 @@ pub async fn run(load: &Arc<Load>, tell: impl Fn(Progress)) -> Result<Outcome, A
 fn gather(load: &Load, tallies: Vec<Tally>, elapsed: Duration) -> Result<Outcome, AnyError> {
     let (mut times, mut first_error) = (Vec::new(), None);
     for tally in &tallies {
-        if let Some(wrong) = &tally.wrong {
+        if let Some(wrong) = &tally.wrong_result {
             return Err(wrong.clone().into());
         }
         first_error = first_error.or_else(|| tally.first_error.clone());
     }
     for (n, kind) in Kind::ALL.into_iter().enumerate() {
         let mut all: Option<Histogram<u64>> = None;
-        for one in tallies.iter().filter_map(|tally| tally.times[n].as_ref()) {
+        for one in tallies.iter().filter_map(|tally| tally.latencies[n].as_ref()) {
             match &mut all {
                 None => all = Some(one.clone()),
                 Some(all) => all.add(one)?,
@@ -276,13 +279,14 @@ fn gather(load: &Load, tallies: Vec<Tally>, elapsed: Duration) -> Result<Outcome
     }
     let failed = load.failed.load(Ordering::Relaxed);
     let conflicts = load.conflicts.load(Ordering::Relaxed);
-    Ok(Outcome { elapsed, times, failed, first_error, conflicts, read_back: None })
+    Ok(Outcome { elapsed, latencies: times, failed, first_error, conflicts, read_back: None })
 }
 
 /// Runs one client, which executes one operation after the other.
 async fn work(load: Arc<Load>, n: u32) -> Tally {
     let mut rng = load.rng(n);
-    let mut tally = Tally { times: vec![None; Kind::ALL.len()], first_error: None, wrong: None };
+    let mut tally =
+        Tally { latencies: vec![None; Kind::ALL.len()], first_error: None, wrong_result: None };
     while !load.is_over() {
         let began = Instant::now();
         match load.operation(n, &mut rng).await {
@@ -290,9 +294,9 @@ async fn work(load: Arc<Load>, n: u32) -> Tally {
                 let micros = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
                 // Three significant digits, from one microsecond up. The histogram resizes itself,
                 // so this cannot fail.
-                let times = tally.times[kind as usize].get_or_insert_with(three_digits);
+                let times = tally.latencies[kind as usize].get_or_insert_with(three_digits);
                 let _ = times.record(micros.max(1));
-                load.done.fetch_add(1, Ordering::Relaxed);
+                load.succeeded.fetch_add(1, Ordering::Relaxed);
             }
             Err(OperationError::Error(why)) => {
                 load.failed.fetch_add(1, Ordering::Relaxed);
@@ -300,7 +304,7 @@ async fn work(load: Arc<Load>, n: u32) -> Tally {
             }
             Err(OperationError::Wrong(what)) => {
                 load.stop.store(true, Ordering::Relaxed);
-                tally.wrong = Some(what);
+                tally.wrong_result = Some(what);
             }
         }
     }

@@ -37,10 +37,10 @@ use stream::CommandStream;
 use tso::Tso;
 
 /// The time limit for all attempts of a call.
-const TIMEOUT: Duration = Duration::from_secs(10);
+const ALL_ATTEMPTS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The first pause between two attempts, and the longest.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(200));
+const BACK_OFF: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(200));
 
 /// The number of connections to each store. One would be enough for HTTP/2, but a single task would
 /// then handle it on each side.
@@ -55,7 +55,7 @@ pub struct Client {
     // Mutexes, because many tasks share these fields. They are held for a few operations, never
     // across a wait.
     /// Background work of commits and rollbacks.
-    behind: Mutex<JoinSet<()>>,
+    background_work: Mutex<JoinSet<()>>,
     map: Mutex<Map>,
 }
 
@@ -79,14 +79,18 @@ struct Route {
 /// The connections to a store, used in turn.
 struct Connections {
     all: Vec<TikvClient<Channel>>,
-    next: usize,
+    next_index: usize,
 }
 
 /// The reason why a call failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Failed {
     /// All attempts failed. The last one may still have taken effect.
-    #[error("gave up after {} s; the last answer: {_0}. `tinykv ctl store` and `region` show what PD knows", TIMEOUT.as_secs())]
+    #[error(
+        "gave up after {} s; the last answer: {_0}. `tinykv ctl store` and `region` show what PD \
+         knows",
+        ALL_ATTEMPTS_TIMEOUT.as_secs()
+    )]
     GaveUp(String),
     /// The call had no effect, and a retry would not help.
     #[error("{0}")]
@@ -116,7 +120,7 @@ impl Client {
             tso,
             holds,
             uses_streams: false,
-            behind: Mutex::default(),
+            background_work: Mutex::default(),
             map: Mutex::default(),
         })
     }
@@ -128,7 +132,7 @@ impl Client {
 
     /// Starts work in the background.
     pub fn behind(&self, work: impl Future<Output = ()> + Send + 'static) {
-        let mut behind = self.behind.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut behind = self.background_work.lock().unwrap_or_else(PoisonError::into_inner);
         // Remove finished tasks first.
         while behind.try_join_next().is_some() {}
         behind.spawn(task(work));
@@ -136,8 +140,9 @@ impl Client {
 
     /// Waits until all background work is done. Call this before the process ends.
     pub async fn settled(&self) {
-        let behind =
-            std::mem::take(&mut *self.behind.lock().unwrap_or_else(PoisonError::into_inner));
+        let behind = std::mem::take(
+            &mut *self.background_work.lock().unwrap_or_else(PoisonError::into_inner),
+        );
         behind.join_all().await;
         self.holds.update().await;
     }
@@ -163,12 +168,12 @@ impl Client {
     /// [`Failed::GaveUp`] if PD does not answer, or the error of [`Client::require_transactions`].
     pub async fn timestamp(&self) -> Result<TimeStamp, Failed> {
         self.require_transactions()?;
-        let deadline = Instant::now() + TIMEOUT;
+        let deadline = Instant::now() + ALL_ATTEMPTS_TIMEOUT;
         loop {
             match self.timestamp_once().await {
                 Ok(ts) => return Ok(ts),
                 Err(why) if Instant::now() >= deadline => return Err(Failed::GaveUp(why)),
-                Err(_) => sleep(PAUSE.1).await,
+                Err(_) => sleep(BACK_OFF.1).await,
             }
         }
     }
@@ -408,7 +413,7 @@ impl Again {
             Attempt::Elsewhere => {}
             Attempt::Later(_) => {
                 sleep(backoff.pause).await;
-                backoff.pause = (backoff.pause * 2).min(PAUSE.1);
+                backoff.pause = (backoff.pause * 2).min(BACK_OFF.1);
             }
         }
         if Instant::now() >= backoff.deadline { Err(Failed::GaveUp(self.0.why())) } else { Ok(()) }
@@ -433,7 +438,7 @@ pub struct Backoff {
 impl Backoff {
     /// Starts with the full time limit.
     pub fn new() -> Backoff {
-        Backoff { deadline: Instant::now() + TIMEOUT, pause: PAUSE.0 }
+        Backoff { deadline: Instant::now() + ALL_ATTEMPTS_TIMEOUT, pause: BACK_OFF.0 }
     }
 }
 
@@ -456,11 +461,11 @@ impl Map {
                 TikvClient::new(endpoint.connect_lazy()).max_decoding_message_size(MAX_ANSWER_LEN)
             };
             let all = (0..CONNECTIONS_PER_STORE).map(|_| connect()).collect();
-            self.connections.insert(address.to_owned(), Connections { all, next: 0 });
+            self.connections.insert(address.to_owned(), Connections { all, next_index: 0 });
         }
         let store = self.connections.get_mut(address).ok_or("it was just put there")?;
-        store.next = (store.next + 1) % CONNECTIONS_PER_STORE;
-        Ok(store.all[store.next].clone())
+        store.next_index = (store.next_index + 1) % CONNECTIONS_PER_STORE;
+        Ok(store.all[store.next_index].clone())
     }
 }
 

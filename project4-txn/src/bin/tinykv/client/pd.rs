@@ -21,10 +21,10 @@ use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 /// The time limit for connecting to PD, and for the answer to one call.
-const TIMEOUT: Duration = Duration::from_secs(3);
+const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The next step if there is no PD.
-const START: &str = "Start a cluster (`cargo playground`), or name its PD with --pd";
+const NO_PD_ADVICE: &str = "Start a cluster (`cargo playground`), or name its PD with --pd";
 
 /// A connection to PD.
 #[derive(Clone)]
@@ -44,7 +44,7 @@ impl Scheduler {
         if address.split(',').any(|member| port(member).is_none()) {
             return Err(wrong("it must be HOST:PORT, as in 127.0.0.1:2379".into()));
         }
-        match timeout(TIMEOUT, Pd::connect_with(address, security)).await {
+        match timeout(CALL_TIMEOUT, Pd::connect_with(address, security)).await {
             Ok(Ok(pd)) => Ok(Scheduler { address: address.into(), pd }),
             Ok(Err(what)) => Err(wrong(what)),
             Err(_) => {
@@ -52,7 +52,8 @@ impl Scheduler {
                 let mut reasons = join_all(asked).await;
                 if reasons.len() > 1 {
                     for (reason, member) in reasons.iter_mut().zip(address.split(',')) {
-                        let advised = reason.replace(START, "Start this member, or correct --pd");
+                        let advised =
+                            reason.replace(NO_PD_ADVICE, "Start this member, or correct --pd");
                         *reason = format!("\nscheduler {member}  {advised}");
                     }
                     reasons.insert(0, "no leader answers".into());
@@ -206,21 +207,23 @@ impl Scheduler {
         asking: impl Future<Output = Result<A, PdError>>,
     ) -> Result<A, String> {
         let address = &self.address;
-        match timeout(TIMEOUT, asking).await {
+        match timeout(CALL_TIMEOUT, asking).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(PdError::Refused(error))) => Err(format!("PD at {address}: {}", error.message)),
             Ok(Err(error)) => Err(format!("PD at {address}: {error}")),
-            Err(_) => Err(format!("PD at {address} did not answer in {} s", TIMEOUT.as_secs())),
+            Err(_) => {
+                Err(format!("PD at {address} did not answer in {} s", CALL_TIMEOUT.as_secs()))
+            }
         }
     }
 }
 
 /// Finds out why PD's cluster id is not available at this address.
 async fn who_is_there(address: &str, security: &Security) -> String {
-    match timeout(TIMEOUT, TcpStream::connect(address)).await {
+    match timeout(CALL_TIMEOUT, TcpStream::connect(address)).await {
         Ok(Ok(_)) => {}
-        Ok(Err(error)) => return format!("cannot connect ({error}). {START}"),
-        Err(_) => return format!("cannot connect in time. {START}"),
+        Ok(Err(error)) => return format!("cannot connect ({error}). {NO_PD_ADVICE}"),
+        Err(_) => return format!("cannot connect in time. {NO_PD_ADVICE}"),
     }
     if let Err(flaw) = security.verify(None) {
         return format!("it accepts no connection, because {flaw}");
@@ -230,10 +233,10 @@ async fn who_is_there(address: &str, security: &Security) -> String {
         let asked = PdClient::new(channel).get_members(GetMembersRequest::default()).await;
         Ok::<_, tonic::transport::Error>(asked.err())
     };
-    match timeout(TIMEOUT, ask).await {
+    match timeout(CALL_TIMEOUT, ask).await {
         Ok(Ok(None)) => "it answers now: try again".into(),
         Ok(Ok(Some(status))) if status.code() == Code::Unimplemented => {
-            format!("this is a store or another service, not PD. {START}")
+            format!("this is a store or another service, not PD. {NO_PD_ADVICE}")
         }
         Ok(Ok(Some(status))) if status.message().starts_with("not leader") => {
             status.message().into()
@@ -242,22 +245,23 @@ async fn who_is_there(address: &str, security: &Security) -> String {
             let said = with_causes(&status);
             format!(
                 "the call failed ({said}). If PD uses TLS, pass --cacert, --cert and --key. \
-                 Otherwise this is not PD, but it may be the status pages. {START}"
+                 Otherwise this is not PD, but it may be the status pages. {NO_PD_ADVICE}"
             )
         }
         Ok(Err(error)) if security.is_on() => {
             let error = with_causes(&error);
             format!(
-                "there is no PD with TLS and a certificate of your authority ({error}). {START}"
+                "there is no PD with TLS and a certificate of your authority ({error}). \
+                 {NO_PD_ADVICE}"
             )
         }
         Ok(Err(error)) => format!(
             "this is not PD without TLS. It may need --cacert, --cert and --key, or it may be the \
-             status pages ({error}). {START}"
+             status pages ({error}). {NO_PD_ADVICE}"
         ),
         Err(_) => format!(
-            "the server accepts the connection, but does not answer for {} s. {START}",
-            TIMEOUT.as_secs()
+            "the server accepts the connection, but does not answer for {} s. {NO_PD_ADVICE}",
+            CALL_TIMEOUT.as_secs()
         ),
     }
 }

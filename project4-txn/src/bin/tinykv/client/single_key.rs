@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use txn::TimeStamp;
 
 use super::Client;
-use super::transaction::{Committed, Failed, TIMEOUT, still_locked};
+use super::transaction::{CALL_TIMEOUT, Committed, Failed, still_locked};
 use crate::AnyError;
 use crate::gc::locks::resolve;
 use crate::show::show;
@@ -28,7 +28,7 @@ const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// # Errors
 /// A lock that does not go away, a refusal, and errors of the client.
 pub async fn get(client: &Client, key: &[u8]) -> Result<Option<Vec<u8>>, AnyError> {
-    let (version, deadline) = (client.timestamp().await?.get(), Instant::now() + TIMEOUT);
+    let (version, deadline) = (client.timestamp().await?.get(), Instant::now() + CALL_TIMEOUT);
     loop {
         let ask = GetRequest { key: key.to_vec().into(), version, ..Default::default() };
         let answer = client.ask(&keys::encode(key), ask).await?;
@@ -65,7 +65,7 @@ pub async fn write(
         };
         match client.ask(&keys::encode(key), ask).await?.errors.pop() {
             None => return Ok(Committed { start, commit: commit(client, key, start).await? }),
-            Some(error) => pass_lock(client, key, &error, began + TIMEOUT).await?,
+            Some(error) => pass_lock(client, key, &error, began + CALL_TIMEOUT).await?,
         }
     }
 }

@@ -35,11 +35,11 @@ const MAX_ATTEMPTS: u32 = 24;
 
 /// The time limit for one call. After that, nothing new is sent, and requests on their way complete
 /// or fail.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The maximum size of a transaction's keys and values, in bytes. Its locks are never renewed, so
 /// it must finish before they expire.
-const MAX_BYTES: usize = 8 << 20;
+const MAX_TRANSACTION_BYTES: usize = 8 << 20;
 
 /// The reason why a transaction failed.
 #[derive(Debug, thiserror::Error)]
@@ -75,9 +75,9 @@ pub struct Txn {
     start: TimeStamp,
     writes: BTreeMap<Key, Option<Vec<u8>>>,
     /// The starting point of the client's clock.
-    zero: Instant,
+    clock_origin: Instant,
     /// The requests without an answer.
-    asked: FuturesUnordered<BoxFuture<'static, (u64, Result<Answer, String>)>>,
+    pending_requests: FuturesUnordered<BoxFuture<'static, (u64, Result<Answer, String>)>>,
     /// The last obstacle. `None` if a store has since answered without one.
     obstacle: Option<Obstacle>,
 }
@@ -114,8 +114,8 @@ impl Txn {
             decider,
             start: TimeStamp::default(),
             writes: BTreeMap::new(),
-            zero: Instant::now(),
-            asked: FuturesUnordered::new(),
+            clock_origin: Instant::now(),
+            pending_requests: FuturesUnordered::new(),
             obstacle: None,
         };
         txn.decider.begin(0);
@@ -274,9 +274,10 @@ impl Txn {
             .iter()
             .map(|(key, value)| key.len() + value.as_ref().map_or(0, Vec::len))
             .sum();
-        if bytes > MAX_BYTES {
+        if bytes > MAX_TRANSACTION_BYTES {
             return Err(Failed::Stuck(format!(
-                "the transaction writes {bytes} bytes, the limit is {MAX_BYTES}: split it"
+                "the transaction writes {bytes} bytes, the limit is {MAX_TRANSACTION_BYTES}: \
+                 split it"
             )));
         }
         let now = self.now();
@@ -295,7 +296,7 @@ impl Txn {
     /// Finishes the rest of a commit or a rollback. Otherwise, other clients would have to resolve
     /// the remaining locks, after a status check.
     async fn finish(mut self) {
-        let end = Instant::now() + TIMEOUT;
+        let end = Instant::now() + CALL_TIMEOUT;
         while self.decider.is_busy() {
             self.carry_out(end);
             if !self.step().await {
@@ -305,12 +306,12 @@ impl Txn {
     }
 
     fn now(&self) -> u64 {
-        u64::try_from(self.zero.elapsed().as_millis()).unwrap_or(u64::MAX)
+        u64::try_from(self.clock_origin.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
     /// Runs the current call and returns its outcome.
     async fn outcome(&mut self) -> Outcome {
-        let end = Instant::now() + TIMEOUT;
+        let end = Instant::now() + CALL_TIMEOUT;
         self.obstacle = None;
         loop {
             if let Some(outcome) = self.carry_out(end) {
@@ -361,7 +362,7 @@ impl Txn {
                     (id, Box::pin(answer))
                 }
             };
-            self.asked.push(Box::pin(async move { (id, answer.await) }));
+            self.pending_requests.push(Box::pin(async move { (id, answer.await) }));
         }
         done
     }
@@ -369,18 +370,18 @@ impl Txn {
     /// Waits for an answer, or for the time of the next retry. Returns false if there is nothing to
     /// wait for.
     async fn step(&mut self) -> bool {
-        let wakes = self.decider.wakes_at().map(|at| self.zero + Duration::from_millis(at));
+        let wakes = self.decider.wakes_at().map(|at| self.clock_origin + Duration::from_millis(at));
         let time = async {
             match wakes {
                 Some(at) => sleep_until(at).await,
                 None => std::future::pending().await,
             }
         };
-        if self.asked.is_empty() && wakes.is_none() {
+        if self.pending_requests.is_empty() && wakes.is_none() {
             return false;
         }
         tokio::select! {
-            Some((id, answer)) = self.asked.next() => {
+            Some((id, answer)) = self.pending_requests.next() => {
                 let answer = self.note(answer);
                 let now = self.now();
                 self.decider.answered(id, answer, now);

@@ -14,9 +14,9 @@ use crate::http;
 use crate::show::{bytes, say, show};
 
 /// The reason why raw keys may stay in one region, and the remedy.
-pub(super) const RAW_LIMIT: &str = "In a cluster with transactions, raw keys with the same first \
-     eight bytes cannot be separated. Let them differ earlier, or copy them to a cluster that was \
-     created with `tinykv scheduler --raw-only`";
+pub(super) const UNSPLIT_RAW_KEYS_ADVICE: &str = "In a cluster with transactions, raw keys with \
+     the same first eight bytes cannot be separated. Let them differ earlier, or copy them to a \
+     cluster that was created with `tinykv scheduler --raw-only`";
 
 impl Session {
     pub(super) async fn region(&self, wanted: Option<&str>, raw: bool) -> Result<(), AnyError> {
@@ -82,7 +82,10 @@ impl Session {
             say(describe(&GetRegionResponse { region: Some(region), ..Default::default() }))?;
         }
         if remains {
-            say(format_args!("raw keys from {} on stay in the left part. {RAW_LIMIT}", show(&at)))?;
+            say(format_args!(
+                "raw keys from {} on stay in the left part. {UNSPLIT_RAW_KEYS_ADVICE}",
+                show(&at)
+            ))?;
         }
         Ok(())
     }

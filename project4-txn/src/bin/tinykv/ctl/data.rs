@@ -53,7 +53,7 @@ impl Session {
     pub(super) async fn txn(&mut self, command: TxnCommand) -> Result<(), AnyError> {
         self.client.require_transactions()?;
         match command {
-            TxnCommand::Begin if !self.lasts => {
+            TxnCommand::Begin if !self.expects_more_commands => {
                 Err("a transaction ends with the command that began it. \
                  Start `tinykv ctl` without a command for a prompt, or pipe the commands into it"
                     .into())

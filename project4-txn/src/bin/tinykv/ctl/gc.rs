@@ -26,16 +26,16 @@ impl Session {
                 format!(
                     "cannot read this cluster's `gc-life-time` from the status pages at {}: name \
                      the scheduler's with --status, or use `gc --life-time TIME`",
-                    self.status
+                    self.status_addr
                 )
             })?,
         };
         // A transaction of this session may have just ended.
         self.client.holds().update().await;
         let report = round::run(&self.client, life_time, &mut TimeStamp::default()).await?;
-        let (before, after) = (report.before, report.after);
+        let (before, after) = (report.old_safe_point, report.new_safe_point);
         let age = ago(after, self.client.timestamp().await?);
-        say(format_args!("old locks resolved: {}", report.resolved.unwrap_or(0)))?;
+        say(format_args!("old locks resolved: {}", report.resolved_locks.unwrap_or(0)))?;
         match after {
             TimeStamp::ZERO => say("safe point:         none")?,
             _ if after == before => {

@@ -154,10 +154,10 @@ enum TxnCommand {
 /// The state that the commands share.
 struct Session {
     client: Arc<Client>,
-    status: String,
+    status_addr: String,
     txn: Option<Txn>,
     /// True if more commands may follow, so that a transaction can stay open.
-    lasts: bool,
+    expects_more_commands: bool,
 }
 
 /// Runs the command, the prompt or the script, and prints the results.
@@ -167,7 +167,8 @@ pub async fn run(args: Args) -> Result<(), AnyError> {
     }
     let client = Arc::new(Client::connect(&args.pd, &args.security.read()?).await?);
     let lasts = args.command.is_none();
-    let mut session = Session { client, status: args.status, txn: None, lasts };
+    let mut session =
+        Session { client, status_addr: args.status, txn: None, expects_more_commands: lasts };
     let done = match args.command {
         Some(command) => session.execute(command).await,
         None => Box::pin(repl::run(&mut session)).await,
@@ -202,7 +203,7 @@ impl Session {
             Command::RemovePeer { region, store } => self.plan("remove-peer", region, store).await,
             Command::Tso => self.tso().await,
             Command::Gc { life_time } => self.gc(life_time).await,
-            Command::Play(order) => order.send(&self.status).await,
+            Command::Play(order) => order.send(&self.status_addr).await,
         }
     }
 }

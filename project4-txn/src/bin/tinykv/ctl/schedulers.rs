@@ -104,8 +104,8 @@ impl Session {
 
     /// Returns the address in `--status` at which the leader answers, or else the first one.
     pub(super) async fn status(&self) -> &str {
-        let Some((first, _)) = self.status.split_once(',') else { return &self.status };
-        let asked = self.status.split(',').map(|pages| {
+        let Some((first, _)) = self.status_addr.split_once(',') else { return &self.status_addr };
+        let asked = self.status_addr.split(',').map(|pages| {
             Box::pin(async move { http::ask("GET", pages, "/status", None).await.map(|_| pages) })
         });
         select_ok(asked).await.map_or(first, |(pages, _)| pages)

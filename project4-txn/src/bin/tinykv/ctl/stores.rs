@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep, timeout};
 use txn::server::unknown_store;
 
 use super::Session;
-use super::cluster::RAW_LIMIT;
+use super::cluster::UNSPLIT_RAW_KEYS_ADVICE;
 use crate::AnyError;
 use crate::http;
 use crate::show::say;
@@ -218,7 +218,7 @@ impl Session {
 
     /// Returns the advice for a region that cannot split, which depends on its kind of keys.
     async fn remedy(&self, region: u64) -> Result<String, AnyError> {
-        const GC: &str = "`tinykv ctl gc --life-time 10m` deletes the old versions of a key";
+        const GC_ADVICE: &str = "`tinykv ctl gc --life-time 10m` deletes the old versions of a key";
         if self.client.is_raw_only() {
             return Ok(String::new());
         }
@@ -227,8 +227,8 @@ impl Session {
         let at = start_key.clone();
         let scan = RawScanRequest { start_key, end_key, limit: 1, ..Default::default() };
         Ok(match timeout(ANSWER_TIMEOUT, self.client.ask(&at, scan)).await {
-            Ok(Ok(raw)) if raw.kvs.is_empty() => GC.into(),
-            _ => format!("{RAW_LIMIT}. {GC}"),
+            Ok(Ok(raw)) if raw.kvs.is_empty() => GC_ADVICE.into(),
+            _ => format!("{UNSPLIT_RAW_KEYS_ADVICE}. {GC_ADVICE}"),
         })
     }
 

@@ -60,7 +60,7 @@ pub struct Control {
     /// A mutex, because the loop writes and views read. It is locked only to copy the value.
     slots: Mutex<Vec<Slot>>,
     /// PD's address, which is known once the scheduler runs.
-    pd: OnceCell<String>,
+    pd_addr: OnceCell<String>,
     client: OnceCell<Arc<Client>>,
     bank: Runner,
     read_back: Runner,
@@ -81,7 +81,7 @@ impl Control {
             commands,
             links,
             slots: Mutex::default(),
-            pd: OnceCell::new(),
+            pd_addr: OnceCell::new(),
             client: OnceCell::new(),
             bank: Runner::new(Workload::Bank),
             read_back: Runner::new(Workload::ReadBack),
@@ -97,7 +97,7 @@ impl Control {
     /// Updates PD's address and the list of stores.
     pub fn told(&self, pd: &str, slots: Vec<Slot>) {
         // PD's address never changes, so ignore the error of a later call.
-        let _ = self.pd.set(pd.to_owned());
+        let _ = self.pd_addr.set(pd.to_owned());
         *self.slots.lock().unwrap_or_else(PoisonError::into_inner) = slots;
     }
 
@@ -127,7 +127,7 @@ impl Control {
     }
 
     async fn client(&self) -> Result<&Arc<Client>, String> {
-        let pd = self.pd.get().ok_or("the playground is still starting: retry in a moment")?;
+        let pd = self.pd_addr.get().ok_or("the playground is still starting: retry in a moment")?;
         let connect = async || {
             // A playground does not encrypt its connections.
             let connected = Client::connect(pd, &Security::default()).await;

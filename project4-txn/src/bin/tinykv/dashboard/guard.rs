@@ -18,7 +18,7 @@ use axum::response::{IntoResponse, Response};
 use subtle::ConstantTimeEq as _;
 
 /// The header with the token.
-pub(super) const TOKEN: HeaderName = HeaderName::from_static("x-tinykv-token");
+pub(super) const TOKEN_HEADER: HeaderName = HeaderName::from_static("x-tinykv-token");
 
 fn refused(text: &'static str) -> Response {
     (StatusCode::FORBIDDEN, text).into_response()
@@ -44,7 +44,7 @@ pub(super) fn may_change(headers: &HeaderMap, token: &str) -> Result<(), &'stati
     {
         return Err("a page from another site may not change this\n");
     }
-    let given = headers.get(TOKEN).map_or(&[][..], |value| value.as_bytes());
+    let given = headers.get(TOKEN_HEADER).map_or(&[][..], |value| value.as_bytes());
     // Compare in constant time, so that the duration does not show how much of the token was right.
     if bool::from(given.ct_eq(token.as_bytes())) {
         return Ok(());
@@ -88,7 +88,7 @@ mod tests {
         let asked = |host: &'static str, origin: Option<&'static str>, token: &'static str| {
             let mut headers = HeaderMap::new();
             headers.insert(HOST, HeaderValue::from_static(host));
-            headers.insert(TOKEN, HeaderValue::from_static(token));
+            headers.insert(TOKEN_HEADER, HeaderValue::from_static(token));
             if let Some(origin) = origin {
                 headers.insert(ORIGIN, HeaderValue::from_static(origin));
             }

@@ -52,8 +52,8 @@ use control::Control;
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// No content from other servers, and no inline scripts or styles.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; \
-                      base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+const SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
+    connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 const HTML: &str = include_str!("page/index.html");
 
@@ -155,7 +155,8 @@ fn pages(views: watch::Sender<String>, token: &str, stop: Stop) -> Router {
 }
 
 async fn page(State(pages): State<Pages>) -> Response {
-    let headers = [(CONTENT_TYPE, "text/html; charset=utf-8"), (CONTENT_SECURITY_POLICY, POLICY)];
+    let headers =
+        [(CONTENT_TYPE, "text/html; charset=utf-8"), (CONTENT_SECURITY_POLICY, SECURITY_POLICY)];
     (headers, pages.html.to_string()).into_response()
 }
 

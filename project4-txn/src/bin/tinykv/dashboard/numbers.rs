@@ -15,7 +15,7 @@ use crate::http;
 pub(super) const PATH: &str = "/dashboard/numbers";
 
 /// The metric for the duration of a commit to the Raft log.
-const APPEND: &str = "tikv_raftstore_append_log_duration_seconds";
+const APPEND_METRIC: &str = "tikv_raftstore_append_log_duration_seconds";
 
 /// The time limit for a store's answer. Without an answer, the store is drawn without metrics.
 const METRICS_TIMEOUT: Duration = Duration::from_millis(700);
@@ -40,7 +40,7 @@ pub(super) async fn of(watch: &Watch) -> Value {
         "asleep": peers.iter().filter(|peer| peer.asleep).count(),
         "reads": histogram(family(CALLS), reads),
         "writes": histogram(family(CALLS), writes),
-        "append": histogram(family(APPEND), |_| true),
+        "append": histogram(family(APPEND_METRIC), |_| true),
     })
 }
 

@@ -75,7 +75,7 @@ impl Runner {
     }
 
     async fn fill_and_run(&self, load: &Arc<Load>) -> Result<Outcome, AnyError> {
-        load.fill(|progress| self.enter(Phase::Filling(progress.done))).await?;
+        load.fill(|progress| self.enter(Phase::Filling(progress.succeeded))).await?;
         run(load, |progress| self.enter(Phase::Running(progress))).await
     }
 
@@ -107,10 +107,10 @@ pub(super) fn view_of_bank(bank: &Runner) -> Option<String> {
     let sentence = match &bank.last().as_ref()?.phase {
         Phase::Filling(0) => "opening accounts".into(),
         Phase::Filling(accounts) => format!("opening accounts: {accounts} so far"),
-        Phase::Running(Progress { done, per_second, failed, .. }) => format!(
+        Phase::Running(Progress { succeeded: done, per_second, failed, .. }) => format!(
             "{done} transfers and sums, {per_second:.0}/s, {failed} failed, every sum was right"
         ),
-        Phase::Ended(Ok(Outcome { times, failed, .. })) => {
+        Phase::Ended(Ok(Outcome { latencies: times, failed, .. })) => {
             let done: u64 = times.iter().map(|(_, times)| times.len()).sum();
             format!("ended: {done} transfers and sums, {failed} failed, every sum was right")
         }
@@ -134,7 +134,7 @@ pub(super) fn view_of_read_back(read_back: &Runner) -> Option<Value> {
         "acknowledged": summary.acknowledged,
         "read_back": summary.read_back,
         "unknown": summary.unknown,
-        "waiting_seconds": summary.waiting.as_secs_f64(),
+        "waiting_seconds": summary.longest_current_wait.as_secs_f64(),
         "longest_wait_seconds": summary.longest_wait.as_secs_f64(),
     }))
 }

@@ -25,11 +25,11 @@ const TTL_SECONDS: i64 = 60;
 /// The open transactions of a client, and their hold.
 pub struct Holds {
     pd: Scheduler,
-    service: String,
+    service_id: String,
     /// The moment from which each open transaction needs the hold, by its start timestamp.
-    open: Mutex<BTreeMap<TimeStamp, Instant>>,
+    needs_hold_from: Mutex<BTreeMap<TimeStamp, Instant>>,
     /// The held transaction, and the last renewal. Locked during a call, to keep calls in order.
-    held: tokio::sync::Mutex<(Option<TimeStamp>, Instant)>,
+    held_ts_and_renewal: tokio::sync::Mutex<(Option<TimeStamp>, Instant)>,
 }
 
 impl Holds {
@@ -39,7 +39,12 @@ impl Holds {
         getrandom::fill(&mut random).map_err(|e| format!("cannot create a random name: {e}"))?;
         let service = format!("tinykv-{}-{:08x}", std::process::id(), u32::from_be_bytes(random));
         let held = (None, Instant::now()).into();
-        let holds = Arc::new(Holds { pd, service, open: Mutex::default(), held });
+        let holds = Arc::new(Holds {
+            pd,
+            service_id: service,
+            needs_hold_from: Mutex::default(),
+            held_ts_and_renewal: held,
+        });
         let weak = Arc::downgrade(&holds);
         tokio::spawn(task(async move {
             loop {
@@ -53,7 +58,7 @@ impl Holds {
 
     fn open(&self) -> MutexGuard<'_, BTreeMap<TimeStamp, Instant>> {
         // No code panics while it holds the mutex.
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+        self.needs_hold_from.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Adds a transaction. It gets the hold if it stays open.
@@ -75,7 +80,7 @@ impl Holds {
     /// Sets, renews or ends the hold. After a failure, the next update tries again. Stores refuse a
     /// transaction whose hold came too late.
     pub async fn update(&self) {
-        let mut held = self.held.lock().await;
+        let mut held = self.held_ts_and_renewal.lock().await;
         let now = Instant::now();
         let oldest = self.open().iter().find(|(_, due)| **due <= now).map(|(start, _)| *start);
         if held.0 == oldest && (oldest.is_none() || now < held.1 + RENEW_INTERVAL) {
@@ -84,7 +89,7 @@ impl Holds {
         // A transaction can write only while the safe point is below its start.
         let below = oldest.and_then(TimeStamp::prev);
         let (safe_point, ttl) = below.map_or((0, 0), |ts| (ts.get(), TTL_SECONDS));
-        if self.pd.hold(&self.service, safe_point, ttl).await.is_ok() {
+        if self.pd.hold(&self.service_id, safe_point, ttl).await.is_ok() {
             *held = (oldest, now);
         }
     }

@@ -21,9 +21,9 @@ pub(super) struct Search {
     /// No transaction that committed at or below this timestamp has a lock left.
     pub(super) resolved_to: TimeStamp,
     /// The number of resolved locks.
-    pub(super) resolved: usize,
+    pub(super) resolved_locks: usize,
     /// A description of the oldest transaction that still has a lock.
-    pub(super) oldest: Option<String>,
+    pub(super) oldest_transaction: Option<String>,
 }
 
 impl Search {
@@ -36,7 +36,7 @@ impl Search {
         now: TimeStamp,
         target: TimeStamp,
     ) -> Result<Search, AnyError> {
-        let mut search = Search { resolved_to: now, resolved: 0, oldest: None };
+        let mut search = Search { resolved_to: now, resolved_locks: 0, oldest_transaction: None };
         let mut from = Vec::new();
         loop {
             let (start_key, max_version) = (from.clone().into(), search.resolved_to.get());
@@ -55,7 +55,7 @@ impl Search {
             }
             for locks in page.locks.chunk_by(|a, b| owner(a) == owner(b)) {
                 if locks[0].lock_version <= target.get() && resolve(client, locks, now).await? {
-                    search.resolved += locks.len();
+                    search.resolved_locks += locks.len();
                 } else {
                     search.stay_below(&locks[0]);
                 }
@@ -72,7 +72,8 @@ impl Search {
         let (start, key) = (TimeStamp::new(lock.lock_version), show(&lock.key));
         if start <= self.resolved_to {
             self.resolved_to = start.prev().unwrap_or_default();
-            self.oldest = Some(format!("transaction {start}, which is alive and locks `{key}`"));
+            self.oldest_transaction =
+                Some(format!("transaction {start}, which is alive and locks `{key}`"));
         }
     }
 }

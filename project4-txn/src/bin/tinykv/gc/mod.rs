@@ -153,7 +153,8 @@ impl Collector {
             let Some(done) = done.transpose() else { return };
             self.obstacle.send_replace(match done {
                 Ok(report) => {
-                    let (safe_point, held_by) = (report.after.get(), report.held_by.as_deref());
+                    let (safe_point, held_by) =
+                        (report.new_safe_point.get(), report.held_by.as_deref());
                     tracing::info!(safe_point, held_by, "garbage collection has run");
                     held_by.map(|holder| format!("held back by {holder}"))
                 }

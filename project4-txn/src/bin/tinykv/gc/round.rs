@@ -21,11 +21,11 @@ use crate::client::Client;
 /// The result of a round.
 pub struct Report {
     /// The safe point before the round.
-    pub before: TimeStamp,
+    pub old_safe_point: TimeStamp,
     /// The safe point after the round.
-    pub after: TimeStamp,
+    pub new_safe_point: TimeStamp,
     /// The number of resolved locks, or `None` if no search was needed.
-    pub resolved: Option<usize>,
+    pub resolved_locks: Option<usize>,
     /// The service or transaction that kept the safe point below its target.
     pub held_by: Option<String>,
 }
@@ -46,20 +46,21 @@ pub async fn run(
     let state = client.pd().gc_state().await?;
     let (mut target, held_by) = limit_by_holds(&state, wanted);
     let before = TimeStamp::new(state.gc_safe_point);
-    let mut report = Report { before, after: before, resolved: None, held_by };
+    let mut report =
+        Report { old_safe_point: before, new_safe_point: before, resolved_locks: None, held_by };
     if target <= before {
         return Ok(report);
     }
     if target > *resolved_to {
         let search = Search::run(client, now, target).await?;
         *resolved_to = search.resolved_to.max(*resolved_to);
-        report.resolved = Some(search.resolved);
+        report.resolved_locks = Some(search.resolved_locks);
         if target > *resolved_to {
-            (target, report.held_by) = (*resolved_to, search.oldest);
+            (target, report.held_by) = (*resolved_to, search.oldest_transaction);
         }
     }
-    report.after = client.pd().raise_safe_point(target.get()).await?.into();
-    if report.after < target {
+    report.new_safe_point = client.pd().raise_safe_point(target.get()).await?.into();
+    if report.new_safe_point < target {
         // A hold has arrived during the search.
         report.held_by = limit_by_holds(&client.pd().gc_state().await?, target).1;
     }

@@ -99,7 +99,7 @@ async fn locks_in_all_regions_are_resolved_before_their_primary_is_collected() {
     let split = SplitRegionRequest { split_keys: vec!["m".into()], ..Default::default() };
     client.ask(&encode(b"m"), split).await.unwrap();
 
-    assert_eq!(collect_all(&client).await.resolved, Some(secondaries.len() + 1));
+    assert_eq!(collect_all(&client).await.resolved_locks, Some(secondaries.len() + 1));
     until_records(&client, "a", &[Op::Put]).await;
     until_records(&client, "z99", &[Op::Put]).await;
     until_records(&client, "dead", &[]).await;
@@ -114,12 +114,12 @@ async fn a_live_lock_holds_the_safe_point() {
     for (key, ttl) in [("b", 2 * HOUR_MS), ("a", 2 * HOUR_MS), ("c", 1)] {
         prewrite(&client, &[key.into()], start, ttl).await;
         let report = collect_all(&client).await;
-        assert_eq!((report.after.get(), report.resolved), (start - 1, Some(0)));
+        assert_eq!((report.new_safe_point.get(), report.resolved_locks), (start - 1, Some(0)));
         assert!(report.held_by.unwrap().contains(&start.to_string()));
     }
     commit_primary(&client, start).await;
     let report = collect_all(&client).await;
-    assert_eq!((report.held_by, report.resolved), (None, Some(2)));
+    assert_eq!((report.held_by, report.resolved_locks), (None, Some(2)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -130,8 +130,8 @@ async fn one_search_serves_all_safe_points_below_the_oldest_lock() {
     for (hours, resolved) in [(3, Some(0)), (2, None), (0, Some(1))] {
         let life_time = Duration::from_millis(hours * HOUR_MS);
         let report = round::run(&client, life_time, &mut resolved_to).await.unwrap();
-        assert_eq!(report.resolved, resolved, "with a life time of {hours} h");
-        assert!(report.after > report.before);
+        assert_eq!(report.resolved_locks, resolved, "with a life time of {hours} h");
+        assert!(report.new_safe_point > report.old_safe_point);
     }
 }
 
