@@ -95,7 +95,7 @@ struct State {
     next_ticket: u64,
     /// The unsynced regions, each with the leadership for which [`Concurrency::unsync`] was called.
     unsynced_leaderships: BTreeMap<u64, u64>,
-    wakers: Vec<Waker>,
+    region_sync_wakers: Vec<Waker>,
 }
 
 /// A lock that may not be in the storage yet.
@@ -268,7 +268,7 @@ impl Concurrency {
         if state.unsynced_leaderships.get(&region) == Some(&leadership) {
             state.unsynced_leaderships.remove(&region);
         }
-        let woken = std::mem::take(&mut state.wakers);
+        let woken = std::mem::take(&mut state.region_sync_wakers);
         drop(state);
         woken.into_iter().for_each(Waker::wake);
     }
@@ -284,7 +284,7 @@ impl Concurrency {
         poll_fn(move |cx| {
             let mut state = concurrency.state();
             if state.unsynced_leaderships.contains_key(&region) {
-                state.wakers.push(cx.waker().clone());
+                state.region_sync_wakers.push(cx.waker().clone());
                 return Poll::Pending;
             }
             Poll::Ready(())

@@ -71,7 +71,7 @@ pub struct Executor<J, N: Neighbours> {
     /// The jobs that wait until the region worker has nothing else to do.
     idle_jobs: VecDeque<Box<J>>,
     watchdog: Watchdog,
-    _shrinker: Shrinker,
+    _file_shrinker: Shrinker,
 }
 
 impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
@@ -91,7 +91,7 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
         let engine = kv.clone();
         let run = move |job: Box<J>| Done::Job(run(&job, &engine));
         Ok(Executor {
-            _shrinker: Shrinker::start(
+            _file_shrinker: Shrinker::start(
                 kv.clone(),
                 log.clone(),
                 transport.confirmed_time(),

@@ -38,8 +38,8 @@ pub(super) enum Word {
     Drain(Callback<()>),
 }
 
-const STORE_METADATA_KEY: &str = "raftkv-store";
-const DISK_METADATA_KEY: &str = "raftkv-disk";
+const STORE_ID_METADATA_KEY: &str = "raftkv-store";
+const DISK_ID_METADATA_KEY: &str = "raftkv-disk";
 const CLOCK_METADATA_KEY: &str = "raftkv-clock";
 
 /// The other members: their addresses, and the disks with which they are known.
@@ -62,14 +62,14 @@ impl Neighbours for Members {
     }
 
     fn introduce(&self, metadata: &mut MetadataMap) {
-        metadata.insert(STORE_METADATA_KEY, self.own_store_id.into());
-        metadata.insert(DISK_METADATA_KEY, self.own_disk_id.into());
+        metadata.insert(STORE_ID_METADATA_KEY, self.own_store_id.into());
+        metadata.insert(DISK_ID_METADATA_KEY, self.own_disk_id.into());
         metadata.insert(CLOCK_METADATA_KEY, SystemClock.now().into());
     }
 
     async fn admit(&self, metadata: &MetadataMap) -> Result<u64, Status> {
         let (Some(store), Some(disk)) =
-            (number(metadata, STORE_METADATA_KEY), number(metadata, DISK_METADATA_KEY))
+            (number(metadata, STORE_ID_METADATA_KEY), number(metadata, DISK_ID_METADATA_KEY))
         else {
             return Err(Status::unauthenticated(
                 "the metadata lacks the sending store's id or disk id",

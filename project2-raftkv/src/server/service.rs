@@ -42,14 +42,14 @@ pub fn number(metadata: &MetadataMap, name: &str) -> Option<u64> {
 }
 
 /// The name of the metadata with the id of the store that a call is meant for.
-pub(super) const RECEIVER_METADATA_KEY: &str = "raftkv-receiver";
+pub(super) const RECEIVER_ID_METADATA_KEY: &str = "raftkv-receiver";
 
 /// Refuses a call that is meant for a store other than `me`, which had this address before.
 ///
 /// # Errors
 /// `Unavailable`: the caller looks up the address again.
 pub fn check_receiver(metadata: &MetadataMap, me: u64) -> Result<(), Status> {
-    match number(metadata, RECEIVER_METADATA_KEY).filter(|&wanted| wanted != me) {
+    match number(metadata, RECEIVER_ID_METADATA_KEY).filter(|&wanted| wanted != me) {
         Some(wanted) => {
             Err(Status::unavailable(format!("the address of store {wanted} belongs to store {me}")))
         }

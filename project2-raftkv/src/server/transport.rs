@@ -36,7 +36,7 @@ use tonic::{Code, Request, Status};
 use super::endpoint::{KEEPALIVE_INTERVAL, endpoint};
 use super::frames::Frames;
 use super::inputs::{Input, Inputs};
-use super::service::RECEIVER_METADATA_KEY;
+use super::service::RECEIVER_ID_METADATA_KEY;
 use super::transfers::Transfers;
 use crate::store::SnapStream;
 
@@ -240,7 +240,7 @@ impl<N: Neighbours> SharedTransport<N> {
 
     fn on<T>(&self, to: u64, stream: T) -> Request<T> {
         let mut request = Request::new(stream);
-        request.metadata_mut().insert(RECEIVER_METADATA_KEY, to.into());
+        request.metadata_mut().insert(RECEIVER_ID_METADATA_KEY, to.into());
         self.neighbours.introduce(request.metadata_mut());
         request
     }

@@ -224,7 +224,7 @@ impl Driver {
             ..Counts::default()
         };
         counts.is_overloaded = self.pace.is_overloaded();
-        self.metrics.is_overloaded.set(counts.is_overloaded.into());
+        self.metrics.has_slow_ticks.set(counts.is_overloaded.into());
         counts.shortage = self.space.room.shortage;
         counts.reserve_bytes = self.space.reserve_bytes;
         self.metrics.is_short_of_space.set(counts.shortage.is_some().into());

@@ -31,8 +31,8 @@ const SCHEDULER_CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// answer. Stores that start together wait this long for each other.
 const WITNESS_TIMEOUT: Duration = Duration::from_secs(3);
 
-const STORE_METADATA_KEY: &str = "multiraft-store";
-const CLUSTER_METADATA_KEY: &str = "multiraft-cluster";
+const STORE_ID_METADATA_KEY: &str = "multiraft-store";
+const CLUSTER_ID_METADATA_KEY: &str = "multiraft-cluster";
 const ADDRESS_METADATA_KEY: &str = "multiraft-address";
 
 /// The reason why another process objects to a store's directory.
@@ -153,8 +153,8 @@ impl Neighbours for Stores {
     }
 
     fn introduce(&self, metadata: &mut MetadataMap) {
-        metadata.insert(STORE_METADATA_KEY, self.own_store_id.into());
-        metadata.insert(CLUSTER_METADATA_KEY, self.pd.cluster().into());
+        metadata.insert(STORE_ID_METADATA_KEY, self.own_store_id.into());
+        metadata.insert(CLUSTER_ID_METADATA_KEY, self.pd.cluster().into());
         if let Some(Ok(address)) =
             self.record().stores.get(&self.own_store_id).map(|me| me.address.parse())
         {
@@ -164,7 +164,7 @@ impl Neighbours for Stores {
 
     async fn admit(&self, metadata: &MetadataMap) -> Result<u64, Status> {
         let (Some(store), Some(cluster)) =
-            (number(metadata, STORE_METADATA_KEY), number(metadata, CLUSTER_METADATA_KEY))
+            (number(metadata, STORE_ID_METADATA_KEY), number(metadata, CLUSTER_ID_METADATA_KEY))
         else {
             let why = "a store must send its id and its cluster's id";
             return Err(Status::unauthenticated(why));

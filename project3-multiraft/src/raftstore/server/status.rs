@@ -32,7 +32,7 @@ pub(super) struct Metrics {
     /// 1 while a commit is stuck, and 0 otherwise.
     pub(super) is_stuck: IntGauge,
     /// 1 while the ticks of the regions are slow.
-    pub(super) is_overloaded: IntGauge,
+    pub(super) has_slow_ticks: IntGauge,
     /// 1 while the store is short of space.
     pub(super) is_short_of_space: IntGauge,
     pub(super) disk_bytes: IntGaugeVec,
@@ -106,7 +106,7 @@ impl Metrics {
         Ok(Metrics {
             store_id: store,
             is_stuck: stuck,
-            is_overloaded: overloaded,
+            has_slow_ticks: overloaded,
             is_short_of_space: short,
             built_snapshots,
             disk_bytes: all.gauge("tikv_store_size_bytes", "Space on the disk.", "type")?,
