@@ -173,7 +173,8 @@ impl<A: AdminExec> Apply<A> {
     ///   entry's term and the admin command's response. The command's outcome is added to
     ///   `outcomes`.
     /// - 3B: An entry whose type is not `EntryNormal` is a change of members. It is left to
-    ///   [`AdminExec::conf_change`], and its outcome is added to `outcomes`, too.
+    ///   [`AdminExec::conf_change`]. Its response has the entry's term, and its outcome is added to
+    ///   `outcomes`, too.
     ///
     /// # Errors
     /// [`Refusal::Invalid`] if the data is not a request, and `EpochNotMatch` if it was made for
