@@ -11,7 +11,7 @@ use crate::{ByteCount, Index};
 ///
 /// # Invariants
 ///
-/// - `appends.len() <= window`
+/// - `appends.len() <= max_appends`
 /// - The last indexes of the appends rise.
 #[derive(Debug, Clone)]
 pub(crate) struct Inflights {

@@ -22,7 +22,7 @@ const PIECE_DELAY: Duration = Duration::from_millis(5);
 
 /// The disk space that a copy must leave free, in bytes, or half of the free space if that is less.
 /// A full disk would stop the store, but a store that refuses puts must still shrink its files.
-const MIN_FREE_BYTES: u64 = 32 << 20;
+const MAX_RESERVE_BYTES: u64 = 32 << 20;
 
 /// The running thread. Dropping this waits for its end, so that the files can be opened again.
 pub struct Shrinker(Option<(Sender<()>, JoinHandle<()>)>);
@@ -142,7 +142,7 @@ fn shrink_if_it_fits(
     stop: &Receiver<()>,
 ) -> standalone::Result<bool> {
     let free = free_bytes().unwrap_or(u64::MAX);
-    let reserve = MIN_FREE_BYTES.min(free / 2);
+    let reserve = MAX_RESERVE_BYTES.min(free / 2);
     if engine.used_bytes()? > free - reserve {
         return Ok(false);
     }

@@ -28,7 +28,7 @@ pub(super) struct Metrics {
     store_id: u64,
     registry: Registry,
     regions: IntGaugeVec,
-    sleeping_regions: IntGaugeVec,
+    regions_by_sleep_state: IntGaugeVec,
     /// 1 while a commit is stuck, and 0 otherwise.
     pub(super) is_stuck: IntGauge,
     /// 1 while the ticks of the regions are slow.
@@ -111,7 +111,7 @@ impl Metrics {
             built_snapshots,
             disk_bytes: all.gauge("tikv_store_size_bytes", "Space on the disk.", "type")?,
             regions: all.gauge("tikv_raftstore_region_count", "Peers on this store.", "type")?,
-            sleeping_regions: all.gauge(
+            regions_by_sleep_state: all.gauge(
                 "tikv_raftstore_hibernated_peer_state",
                 "Peers that are asleep, and awake.",
                 "state",
@@ -256,7 +256,7 @@ async fn scrape(
     set("leader", counts.leaders);
     let state = |state: &str, n: usize| {
         metrics
-            .sleeping_regions
+            .regions_by_sleep_state
             .with_label_values(&[state])
             .set(i64::try_from(n).unwrap_or(i64::MAX));
     };

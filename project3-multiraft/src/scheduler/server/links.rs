@@ -24,9 +24,9 @@ use super::{Driver, OTHER_MEMBER};
 const MAX_QUEUED_ENVELOPES: usize = 256;
 
 /// The size in bytes at which a call takes no further envelope.
-const MAX_CALL_BYTES: usize = 1 << 20;
+const FULL_CALL_BYTES: usize = 1 << 20;
 
-/// The time limit for a call, and for each further [`MAX_CALL_BYTES`] in it.
+/// The time limit for a call, and for each further [`FULL_CALL_BYTES`] in it.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The maximum number of addresses with a connection. Beyond it, all connections are closed.
@@ -68,14 +68,14 @@ async fn deliver(address: String, security: Security, mut waiting: mpsc::Receive
     let mut last = Reached::Member;
     while let Some(first) = waiting.recv().await {
         let (mut bytes, mut envelopes) = (first.encoded_len(), vec![first]);
-        while bytes < MAX_CALL_BYTES
+        while bytes < FULL_CALL_BYTES
             && let Ok(next) = waiting.try_recv()
         {
             bytes += next.encoded_len();
             envelopes.push(next);
         }
         let names_receiver = envelopes.iter().any(|envelope| envelope.to != 0);
-        let patience = CALL_TIMEOUT * u32::try_from(1 + bytes / MAX_CALL_BYTES).unwrap_or(1);
+        let patience = CALL_TIMEOUT * u32::try_from(1 + bytes / FULL_CALL_BYTES).unwrap_or(1);
         let call = Envelopes { envelopes, ..Default::default() };
         let answer = timeout(patience, client.deliver(call)).await;
         let answer =
