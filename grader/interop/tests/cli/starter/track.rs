@@ -101,12 +101,15 @@ impl Student {
         );
     }
 
+    /// A call that was stopped may be only slow. One that overflowed the stack never returned.
     fn loops(&self) {
-        let recursion = "self.on_request_vote(candidate, last);";
-        for code in ["loop { std::hint::black_box(0); }", recursion] {
+        for (code, end) in [
+            ("loop { std::hint::black_box(0); }", "endless or slow: `step`"),
+            ("self.on_request_vote(candidate, last);", "never returned: `step`"),
+        ] {
             self.writes(&[], &[(ANSWER_VOTE, code)]);
             let text = self.grades("--test a_node_votes_once_a_term --backstop 3", 1);
-            has(&text, &["endless or slow: `step`", "RequestVote", "--seed 1 --debugger"]);
+            has(&text, &[end, "RequestVote", "--seed 1 --debugger"]);
             let text = self.grades("play docs/scripts/election.play", 1);
             has(&text, &["n1 candidate", "failed: line 3, deliver n1 n2 vote", "an endless"]);
         }
