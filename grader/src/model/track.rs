@@ -33,6 +33,7 @@ const NODE: &str = "project2-raftkv/own-raft/src/node.rs";
 const JUDGE: &str = "own-raft-judge";
 const CHAPTER: &str = "own-raft.md";
 const STORE: &str = "project2-raftkv/Cargo.toml";
+const STORE_NODE: &str = "project2-raftkv/src/node.rs";
 const GAME: &str = "project2-raftkv/raft/game/Cargo.toml";
 const GAME_MAIN: &str = "project2-raftkv/raft/game/src/main.rs";
 
@@ -53,7 +54,7 @@ const SWITCH: [(&str, &str, &str); 8] = [
         "raft_suite::harness::notation::use_names_of_own_raft();\n    let node = InProcess(adapters::Subject::",
     ),
     (
-        "project2-raftkv/src/node.rs",
+        STORE_NODE,
         "= raftcore::RawNode<PeerStorage>;",
         "= ownraft::Driver<ownraft::Node, PeerStorage>;",
     ),
@@ -122,7 +123,7 @@ fn needs_track(manifest: &str) -> bool {
 
 /// Returns true if sources are on the track, and false if they are not, as far as they show it.
 pub fn is_in(sources: &Files) -> Option<bool> {
-    let store = tree::text(sources, SWITCH[1].0).ok().map(|text| text.contains("= ownraft::"));
+    let store = tree::text(sources, STORE_NODE).ok().map(|text| text.contains("= ownraft::"));
     store.or(sources.contains_key(NODE).then_some(true))
 }
 

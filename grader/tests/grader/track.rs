@@ -57,6 +57,23 @@ fn no_starter_has_the_small_raft() {
 }
 
 #[test]
+fn sources_without_a_record_show_their_track() {
+    let Trees { holes, track } = trees();
+    let shown = |starter: &Files, folder: &str| {
+        let mut sources = starter.clone();
+        sources.retain(|path, _| path.starts_with(folder) && path.contains("/src/"));
+        track::is_in(&sources)
+    };
+    for folder in ["project", "project2-raftkv/src/"] {
+        assert_eq!(shown(&holes.1, folder), Some(false), "{folder}");
+        assert_eq!(shown(&track.1, folder), Some(true), "{folder}");
+    }
+    assert_eq!(shown(&track.1, NODE), Some(true));
+    // Both starters have the course's Raft.
+    assert_eq!(shown(&holes.1, track::CORE_SOURCES), None);
+}
+
+#[test]
 fn the_track_has_the_same_points_and_names_no_internals() {
     let [holes, track] = [&trees().holes, &trees().track].map(|(at, _)| at.course().unwrap());
     let points = |course: &grader::model::course::Course| -> Vec<(String, u32)> {
