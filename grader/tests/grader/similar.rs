@@ -6,7 +6,7 @@ use author::similar::winnow::{RUN, WINDOW, prints};
 use grader::generate::cut::{Cut, cut_some};
 use grader::grading::grade::Options;
 use grader::grading::report::progress::Progress;
-use grader::model::track::replaces;
+use grader::model::track::{CORE_SOURCES, replaces};
 
 use crate::support::Course;
 
@@ -224,4 +224,19 @@ fn one_run_compares_both_tracks() {
     let ran = course.grade(&["similar", "class"]);
     ran.ends(0).says("ada reference").says("cyd reference");
     assert!(!ran.out.contains("bob"), "{}", ran.out);
+}
+
+#[test]
+fn an_empty_folder_does_not_put_a_viva_on_the_track() {
+    let (reference, starter) = &crate::track::trees().holes;
+    let files = grader::model::tree::read_course(&reference.root).unwrap();
+    let course = crate::track::written("empty-folder", &files);
+    // Ada's Raft came solved, so there is nothing to build.
+    let sources = starter.iter().filter(|(path, _)| path.starts_with(CORE_SOURCES));
+    for (path, text) in sources {
+        let solved = files.get(path).unwrap_or(text);
+        course.write(&format!("ada/{path}"), std::str::from_utf8(solved).unwrap());
+    }
+    std::fs::create_dir_all(course.root.join("ada/project2-raftkv/own-raft/src")).unwrap();
+    course.grade(&["viva", "ada", "2ab"]).ends(2).complains("stage 2AB came solved");
 }

@@ -32,7 +32,8 @@ fn own_raft() -> String {
 
 /// Returns true if the course has the track "Raft from a blank file", and a submission is on it.
 pub(crate) fn is_on_track(workspace: &Workspace, submission: &Path) -> bool {
-    workspace.root.join(track::FILE).is_file() && submission.join(own_raft()).is_dir()
+    let sources = tree::rust_files(submission, &own_raft()).unwrap_or_default();
+    workspace.root.join(track::FILE).is_file() && !sources.is_empty()
 }
 
 /// Returns the stages that a checkpoint solves.
