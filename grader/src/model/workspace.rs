@@ -188,12 +188,14 @@ impl Workspace {
     /// `files`. The other packages are links to their originals and have no mark. So cargo reuses
     /// its builds of them, and both workspaces always see the same sources.
     ///
-    /// If the system has no links, this is the same as [`Workspace::copy`].
+    /// If the system has no links, this is the same as [`Workspace::copy`]. That also holds for a
+    /// copy of a copy. Its links would lack the first copy's mark, so cargo would take those
+    /// packages for the clone's.
     ///
     /// # Errors
     /// The copy cannot be written.
     pub fn linked_copy(&self, name: &str, files: tree::Files, changed: &[&str]) -> Result<Self> {
-        if !cfg!(unix) {
+        if !cfg!(unix) || self.shared_target.is_some() {
             return self.copy(name, files);
         }
         let within = |path: &str, folder: &str| Path::new(path).starts_with(folder);

@@ -73,6 +73,15 @@ fn sources_without_a_record_show_their_track() {
     assert_eq!(shown(&holes.1, track::CORE_SOURCES), None);
 }
 
+/// Cargo would take a package without a mark for the clone's, and then miss changes in the clone.
+#[test]
+fn a_copy_of_the_track_shares_no_build_with_the_clone() {
+    let track = &trees().track.0;
+    let files = tree::read_course(&track.root).unwrap();
+    let copy = track.linked_copy("of-track", files, &["project2-raftkv"]).unwrap();
+    assert!(copy.read("Cargo.toml").unwrap().contains("+of-track\""));
+}
+
 #[test]
 fn the_track_has_the_same_points_and_names_no_internals() {
     let [holes, track] = [&trees().holes, &trees().track].map(|(at, _)| at.course().unwrap());
