@@ -102,11 +102,9 @@ impl Driver {
         metrics: &Metrics,
         is_raw_only: bool,
     ) -> Result<Executor<Job, Stores>> {
-        let (apply, flush, metrics) = (
-            metrics.data_commit_seconds.clone(),
-            metrics.data_sync_seconds.clone(),
-            metrics.clone(),
-        );
+        let commit_seconds = metrics.data_commit_seconds.clone();
+        let sync_seconds = metrics.data_sync_seconds.clone();
+        let metrics = metrics.clone();
         let run = move |job: &Job, kv: &Engine| match job {
             Job::SplitCheck { region, split_bytes } if is_raw_only => {
                 JobDone::Measured(region.clone(), measure_raw(kv, region, *split_bytes))
@@ -114,9 +112,9 @@ impl Driver {
             _ => Driver::run(job, kv, &metrics),
         };
         Executor::start(kv, log, transport, done, run, move |took, durability| {
-            apply.observe(took.as_secs_f64());
+            commit_seconds.observe(took.as_secs_f64());
             if durability == Durability::Immediate {
-                flush.observe(took.as_secs_f64());
+                sync_seconds.observe(took.as_secs_f64());
                 failpoints::reached("raft_between_save");
             }
         })
