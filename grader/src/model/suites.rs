@@ -85,7 +85,7 @@ pub fn read(workspace: &Workspace, folder: &str) -> Result<Vec<Found>> {
         .iter()
         .map(|file| Ok((file.clone(), workspace.read(file)?)))
         .collect::<Result<_>>()?;
-    files.sort_by_key(|file| place(&texts, folder, file));
+    files.sort_by_cached_key(|file| place(&texts, folder, file));
     let mut tests = Vec::new();
     for file in files {
         let inner = file.strip_prefix(folder).unwrap_or(&file).trim_start_matches('/');

@@ -28,6 +28,7 @@ use std::mem;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use prost::Message;
 use tokio::sync::{OwnedSemaphorePermit as Permit, Semaphore};
 use tonic::{Request, Status};
@@ -260,7 +261,8 @@ impl Call {
         R: Message + 'static,
         E: From<Error> + Send + 'static,
     {
-        let write = Box::pin(async move { self.fit(write.await?) });
+        // With its type erased, the code below is compiled once for each response, not each caller.
+        let write: BoxFuture<_> = Box::pin(async move { self.fit(write.await?) });
         // A separate thread already runs to its end, and a task would return to Raft's thread.
         if is_blocking_thread() {
             return write.await;
@@ -280,7 +282,7 @@ impl Call {
         R: Message + 'static,
         E: From<Error> + Send + 'static,
     {
-        let read = Box::pin(async move { self.fit(read.await?) });
+        let read: BoxFuture<_> = Box::pin(async move { self.fit(read.await?) });
         // A long request is already one of the few, and must not wait for a second place.
         if is_blocking_thread() {
             read.await
