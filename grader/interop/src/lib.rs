@@ -44,6 +44,7 @@ pub mod process;
 pub mod refusal;
 pub mod schema;
 pub mod server;
+#[path = "../../sim/base/src/skip.rs"]
 pub mod skip;
 pub mod trip;
 pub mod wait;

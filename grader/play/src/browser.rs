@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-/// The time limit for each operation.
-const TIMEOUT: Duration = Duration::from_secs(60);
+/// The time limit for each operation. It only ends a hang, so it allows for a very busy machine.
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A browser with one page.
 pub struct Browser {

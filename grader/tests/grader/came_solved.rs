@@ -8,7 +8,7 @@ use grader::generate::cut::{Cut, cut_some};
 use grader::model::tree::Files;
 
 use crate::finishing::write_stage_2;
-use crate::support::{Course, patch, scratch};
+use crate::support::{Course, LargeCopy, patch, scratch};
 use crate::track::{trees, written};
 
 const LIB: &str = "kv/src/lib.rs";
@@ -28,7 +28,7 @@ fn begun(name: &str, command: &str) -> (Course, Course) {
 fn real(
     name: &str,
     (reference, plain): &(grader::model::workspace::Workspace, Files),
-) -> [Course; 2] {
+) -> [LargeCopy; 2] {
     let scope = Scope { checkpoint: Some("4a".into()), ..Scope::default() };
     let files = starter(reference, &reference.course().unwrap(), &scope).unwrap();
     [written(name, &files), written(&format!("{name}-plain"), plain)]

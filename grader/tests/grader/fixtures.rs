@@ -89,7 +89,7 @@ fn fixtures() -> Vec<Fixture> {
             // judge. (Classes use a sandbox.) The submission cannot produce the judge's exit code,
             // so it does not pass.
             code: format!(
-                "let judge = std::os::unix::process::parent_id(); std::fs::write(format!(\"/proc/{{judge}}/fd/1\"), \"{forged}\").unwrap(); std::process::Command::new(\"kill\").arg(\"-9\").arg(judge.to_string()).status().unwrap();"
+                "let judge = std::os::unix::process::parent_id(); std::fs::write(format!(\"/proc/{{judge}}/fd/1\"), \"{forged}\").unwrap(); std::process::Command::new(\"/bin/sh\").arg(\"-c\").arg(format!(\"kill -9 {{judge}}\")).status().unwrap();"
             ),
             appended: &[],
             tests: PRESENT,
@@ -187,7 +187,7 @@ fn the_judge_is_right_about_every_submission() {
         }
         let started = std::time::Instant::now();
         // An endless loop uses up its limit three times.
-        let limit = if fixture.code.starts_with("loop {") { "2" } else { "6" };
+        let limit = if fixture.code.starts_with("loop {") { "2" } else { "600" };
         let ran = grade(&ours, &files, &["--test", fixture.tests, "--backstop", limit]);
         eprintln!("{} ({:.1} s)\n{}", fixture.name, started.elapsed().as_secs_f64(), ran.out);
         ran.ends(1);

@@ -79,9 +79,7 @@ fn workspaces_that_share_a_target_folder_get_their_own_verdicts() {
     run(starter.command(&[])).ends(1).says("0 of 3 tests pass");
 
     // The program that a workspace has got stays its own, also during another's build.
-    let printed = run(starter.command(&["replay", "a_put_is", "--debugger"])).out;
-    let mut words = printed.split_whitespace().map(|word| word.trim_matches(['\'', '"', ',']));
-    let program = words.find(|word| word.contains("/main-")).unwrap();
+    let program = &run(starter.command(&["replay", "a_put_is", "--debugger"])).debugged_program();
     let before = fs::read(starter.root.join(program)).unwrap();
     run(solved.command(&["replay", "a_put_is", "--debugger"])).ends(0);
     assert!(fs::read(starter.root.join(program)).unwrap() == before, "{program} was replaced");

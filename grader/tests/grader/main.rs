@@ -2,11 +2,12 @@
 //!
 //! Most of them run the program `grade` on a toy course (`tests/toy`) that builds in a second. The
 //! fixtures test the judge with wrong and hostile submissions of the real stage 1.
+//!
+//! Strangers run these tests, so a test needs only Rust, a linker and a shell. One that is about
+//! another tool calls `skip` if that tool is missing. No test asserts a speed.
 
 #[path = "../../play/src/browser.rs"]
 mod browser;
-#[path = "../../interop/src/skip.rs"]
-mod skip;
 mod support;
 
 mod anchors;

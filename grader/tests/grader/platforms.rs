@@ -2,19 +2,17 @@
 
 use std::fs::{self, File};
 use std::process::Stdio;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use grader::model::tree;
 use sim_base::link::windows_crash;
 
 use crate::student::write_stage_1;
-use crate::support::{Course, scratch};
+use crate::support::{Course, eventually, scratch};
 
 const LIB: &str = "kv/src/lib.rs";
 
 /// Returns a course whose tests start a child and then run `rest`. The child holds a lock on the
-/// file `child` for a minute, and keeps the test's output open.
+/// file `child` for longer than any test waits, and keeps the test's output open.
 fn with_child(name: &str, rest: &str) -> Course {
     let course = Course::toy(name);
     let _ = fs::remove_file(course.root.join("locked"));
@@ -24,7 +22,7 @@ fn with_child(name: &str, rest: &str) -> Course {
             let file = fs::File::create("child").unwrap();
             file.lock().unwrap();
             fs::write("locked", "").unwrap();
-            sleep(Duration::from_secs(60));
+            sleep(Duration::from_secs(1_200));
             std::process::exit(0);
         }
         let mut child = Command::new(env::current_exe().unwrap());
@@ -37,18 +35,9 @@ fn with_child(name: &str, rest: &str) -> Course {
 }
 
 #[track_caller]
-fn eventually(what: &str, seconds: u64, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(seconds);
-    while !holds() {
-        assert!(Instant::now() < deadline, "{what} did not happen within {seconds} s");
-        sleep(Duration::from_millis(10));
-    }
-}
-
-#[track_caller]
 fn assert_child_ends(course: &Course) {
     let file = File::open(course.root.join("child")).unwrap();
-    eventually("the end of the test's child", 20, || file.try_lock().is_ok());
+    eventually("the end of the test's child", || file.try_lock().is_ok());
 }
 
 #[test]
@@ -60,10 +49,10 @@ fn the_child_of_a_test_ends_with_the_test() {
 
 #[test]
 fn the_child_of_a_test_ends_with_the_grader() {
-    let course = with_child("orphan", "sleep(Duration::from_secs(60));");
+    let course = with_child("orphan", "sleep(Duration::from_secs(1_200));");
     let mut command = course.command(&["--test", "an_absent_key"]);
     let mut grader = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-    eventually("the start of the test's child", 300, || course.root.join("locked").exists());
+    eventually("the start of the test's child", || course.root.join("locked").exists());
     // Like Ctrl-C, this ends the grader without running any of its code.
     grader.kill().unwrap();
     grader.wait().unwrap();
@@ -141,7 +130,7 @@ fn view_says_opened_only_if_the_opener_succeeds() {
         let _ = fs::remove_dir_all(&bin);
         fs::create_dir_all(&bin).unwrap();
         for name in ["open", "xdg-open"] {
-            std::os::unix::fs::symlink(format!("/usr/bin/{opener}"), bin.join(name)).unwrap();
+            crate::support::write_script(&bin.join(name), opener);
         }
         let output = course.command(&["view"]).env("PATH", &path).env("DISPLAY", "none").output();
         crate::support::ran(&output.unwrap()).ends(0).says(says);

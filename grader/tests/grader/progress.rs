@@ -1,17 +1,15 @@
 //! Tests the progress line of a build, with a script in the place of cargo.
 #![cfg(unix)]
 
-use std::fs;
 use std::io::{BufRead, BufReader, Write};
-use std::os::unix::fs::PermissionsExt;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
+use std::time::Instant;
 
-use crate::support::Course;
+use crate::support::{Course, HANG_TIMEOUT, scratch, write_script};
 
-/// Plays a build in three parts. Each part ends when the test writes a line to the pipe `next`.
-const CARGO: &str = r#"#!/bin/sh
+/// Plays a build in three parts. Each part ends when the test writes a line to descriptor 3.
+const CARGO: &str = r#"
 [ "$1" = build ] || exec "$REAL_CARGO" "$@"
-exec 3<"$(dirname "$0")/next"
 artifact() {
     echo '{"reason":"compiler-artifact","package_id":"'$1'","fresh":'$2',"manifest_path":"","target":{"name":"","kind":[]}}'
 }
@@ -33,16 +31,16 @@ exit 101
 #[test]
 fn the_line_names_only_what_cargo_is_still_doing() {
     let course = Course::toy("build-progress");
-    let folder = tempfile::tempdir().unwrap();
-    let (cargo, pipe) = (folder.path().join("cargo"), folder.path().join("next"));
-    fs::write(&cargo, CARGO).unwrap();
-    fs::set_permissions(&cargo, fs::Permissions::from_mode(0o755)).unwrap();
-    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    // Opening a pipe for both reading and writing does not wait for the other end.
-    let mut next = fs::File::options().read(true).write(true).open(&pipe).unwrap();
-    let mut command = course.command(&["1", "--plain"]);
+    let cargo = scratch().join("cargo");
+    write_script(&cargo, CARGO);
+    // A shell moves our pipe to descriptor 3, which the script inherits through the grader.
+    let mut command = Command::new("/bin/sh");
+    command.args(["-c", r#"exec "$0" 1 --plain 3<&0 </dev/null"#, env!("CARGO_BIN_EXE_grade")]);
+    command.current_dir(&course.root).stdin(Stdio::piped());
+    course.build_folders().set(&mut command);
     command.env("CARGO", &cargo).env("REAL_CARGO", env!("CARGO"));
     let mut grade = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut next = grade.stdin.take().unwrap();
     let mut lines = BufReader::new(grade.stderr.take().unwrap()).lines().map(Result::unwrap);
 
     let parts = [
@@ -50,10 +48,11 @@ fn the_line_names_only_what_cargo_is_still_doing() {
         "building 2/4: slow v0.1.0",
         "building 2/4",
     ];
+    let deadline = Instant::now() + HANG_TIMEOUT;
     let mut seen = Vec::new();
     let missing = parts.into_iter().find(|part| {
         // On a busy machine, a line may be printed before the script's part is complete.
-        let found = lines.by_ref().take(4).any(|line| {
+        let found = lines.by_ref().take_while(|_| Instant::now() < deadline).any(|line| {
             seen.push(line.clone());
             let untimed = line.rsplit_once(" (").map_or(&*line, |(text, _)| text);
             untimed.ends_with(&format!("] {part}"))

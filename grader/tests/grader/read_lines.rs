@@ -59,25 +59,16 @@ fn every_test_of_the_course_has_a_heading_in_both_languages() {
     }
 }
 
-/// The program `script` of util-linux gives the grader a terminal.
 #[cfg(target_os = "linux")]
 mod on_a_terminal {
     use std::io::Write;
-    use std::process::Command;
+    use std::process::Stdio;
 
-    use crate::support::{Course, ran};
-    use crate::watching::{start, wait_for};
+    use crate::support::Course;
+    use crate::support::terminal::Terminal;
+    use crate::watching::{lines_of, wait_for};
 
     const ENGLISH: &str = "docs/src/chapter-1.md, \"Putting things into it\"";
-
-    fn command(course: &Course, arguments: &str, language: &str) -> Command {
-        let mut script = Command::new("script");
-        script.args(["--quiet", "--command", &format!("\"$GRADE\" {arguments}"), "/dev/null"]);
-        script.current_dir(&course.root).env("GRADE", env!("CARGO_BIN_EXE_grade"));
-        script.env("TINYKV_LANG", language).env("TERM", "xterm").env("SHELL", "/bin/sh");
-        course.build_folders().set(&mut script);
-        script
-    }
 
     #[test]
     fn a_failure_names_its_heading_and_its_report_keeps_the_anchor() {
@@ -85,22 +76,30 @@ mod on_a_terminal {
         let twin = "<a id=\"putting-things-into-it\" data-en=\"\"></a>\n\n## 写入\n";
         course.write("docs/src/zh/chapter-1.md", twin);
         course.inject("kv/src/lib.rs", "Store::put", "if true { return; }");
-        let run =
-            |arguments, language| ran(&command(&course, arguments, language).output().unwrap());
         let anchored = "docs/src/chapter-1.md#putting-things-into-it";
 
-        run("--json report.json", "en").says(ENGLISH);
+        let Some(terminal) = Terminal::open(120) else { return };
+        terminal.run(course.command(&["--json", "report.json"])).says(ENGLISH);
         assert!(course.read("report.json").contains(anchored));
-        run("--plain", "zh").says("  read    docs/src/zh/chapter-1.md, \"写入\"");
-        run("| cat", "en").says(&format!("  read    {anchored}"));
+
+        let Some(terminal) = Terminal::open(120) else { return };
+        let mut in_chinese = course.command(&["--plain"]);
+        in_chinese.env("TINYKV_LANG", "zh");
+        terminal.run(in_chinese).says("  read    docs/src/zh/chapter-1.md, \"写入\"");
+
+        course.grade(&[]).says(&format!("  read    {anchored}"));
     }
 
     #[test]
     fn watching_names_the_heading() {
         let course = Course::toy_starter("read-watch");
-        let (mut child, mut keys, lines) = start(&mut command(&course, "--watch", "en"));
+        let Some(terminal) = Terminal::open(120) else { return };
+        let mut command = course.command(&["--watch"]);
+        command.stdin(Stdio::piped());
+        let (mut child, screen) = terminal.spawn(command);
+        let lines = lines_of(screen);
         wait_for(&lines, ENGLISH);
-        writeln!(keys, "q").unwrap();
+        writeln!(child.stdin.as_ref().unwrap(), "q").unwrap();
         child.wait().unwrap();
     }
 }

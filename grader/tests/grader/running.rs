@@ -3,8 +3,6 @@
 #![cfg(unix)]
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
 
 use grader::grading::grade::Programs;
 use grader::grading::report::progress::Progress;
@@ -12,19 +10,28 @@ use grader::grading::run::{Job, Runner};
 use grader::grading::verdict::Status;
 use grader::model::course::Limits;
 
+use crate::support::{scratch, write_script};
+
+/// Hangs until it has done so in `$times` tests, and passes from then on.
+const HANGS_AT_FIRST: &str = r#"
+test=$2
+cd "${0%/*}" || exit
+# The folder has this script, and a file for each test that has hung.
+set -- *
+if [ $# -le "$times" ]; then
+    : >"$test"
+    kill -STOP $$
+fi
+echo '{"tinykv_verdict":1,"test":"'$test'","verdict":"pass","seed":1,"seeds_run":1,"broke":"","facts":[],"hole":null,"inputs":1,"virtual_ms":0}'
+"#;
+
 /// Creates a program that hangs in its first `times` runs and then passes every test.
 fn hanging_at_first(name: &str, times: usize) -> (Runner, Vec<Job>) {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    let folder = scratch().join(name);
     let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(folder.join("ran")).unwrap();
+    fs::create_dir_all(&folder).unwrap();
     let program = folder.join("program.sh");
-    let script = format!(
-        "#!/bin/sh\ncd {}\nif [ $(ls ran | wc -l) -lt {times} ]; then touch ran/$2; exec sleep 20; fi\n\
-         echo '{{\"tinykv_verdict\":1,\"test\":\"'$2'\",\"verdict\":\"pass\",\"seed\":1,\"seeds_run\":1,\"broke\":\"\",\"facts\":[],\"hole\":null,\"inputs\":1,\"virtual_ms\":0}}'\n",
-        folder.display()
-    );
-    fs::write(&program, script).unwrap();
-    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+    write_script(&program, &format!("times={times}{HANGS_AT_FIRST}"));
     let runner = Runner {
         helper: env!("CARGO_BIN_EXE_grade").into(),
         limits: Limits { memory_mib: 2048, backstop_seconds: 1 },
@@ -92,6 +99,11 @@ fn beside_busy_loops(
 #[cfg(target_os = "linux")]
 #[test]
 fn waiting_for_a_core_does_not_count() {
+    let tells = |file| fs::read_to_string(format!("/proc/thread-self/{file}")).ok();
+    let has_times = tells("schedstat").is_some_and(|times| times.trim() != "0 0 0");
+    if !has_times || tells("children").is_none() {
+        return sim_base::skip::skip("the kernel has no `schedstat` or no `children` in /proc");
+    }
     let limit = std::time::Duration::from_millis(500);
     for script in ["while :; do :; done", "(while :; do :; done) & wait"] {
         let finished = beside_busy_loops(script, limit);

@@ -4,7 +4,9 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::support::{Course, Ran, ran, scratch};
+use sim_base::skip::skip;
+
+use crate::support::{Course, LargeCopy, Ran, ran, scratch};
 
 /// Runs `start` with these settings of git, and no others.
 fn start(clone: &Course, settings: &str, change: impl Fn(&mut Command)) -> (Ran, Course) {
@@ -23,7 +25,7 @@ fn start(clone: &Course, settings: &str, change: impl Fn(&mut Command)) -> (Ran,
 #[test]
 fn a_started_course_has_one_commit_and_can_be_the_source_of_an_upgrade() {
     if Command::new("git").arg("--version").output().is_err() {
-        return crate::skip::skip("there is no git");
+        return skip("there is no git");
     }
     let clone = Course::toy("start");
     let lib = clone.read("kv/src/lib.rs").replacen("\n\n", "\n\n#![forbid(unsafe_code)]\n\n", 1);
@@ -77,8 +79,7 @@ fn a_reader_of_raft_or_transactions_gets_no_earlier_stage_to_grade() {
         ("transactions", &trees.holes, "4a", "0 4A 4B 4C 4D"),
     ] {
         let clone = Course { root: reference.root.clone() };
-        let mine = Course { root: scratch().join(format!("start-{name}")) };
-        let _ = fs::remove_dir_all(&mine.root);
+        let mine = LargeCopy::empty(name);
         let started =
             clone.grade(&["start", mine.root.to_str().unwrap(), "--checkpoint", checkpoint]);
         started.ends(0).omits("neither");
@@ -107,7 +108,7 @@ fn a_course_starts_without_git() {
 #[test]
 fn the_commands_after_a_failed_signature_make_the_first_commit() {
     if Command::new("git").arg("--version").output().is_err() {
-        return crate::skip::skip("there is no git");
+        return skip("there is no git");
     }
     let clone = Course::toy("start-signing");
     let settings = "[user]\nname = A\nemail = a@example.org\n\
@@ -127,7 +128,7 @@ fn the_commands_after_a_failed_signature_make_the_first_commit() {
 #[test]
 fn any_other_failed_commit_also_has_a_next_step() {
     if Command::new("git").arg("--version").output().is_err() {
-        return crate::skip::skip("there is no git");
+        return skip("there is no git");
     }
     let clone = Course::toy("start-failed-commit");
     let settings = "[user]\nname = A\nemail = a@example.org\n[commit]\ncleanup = nonsense\n";

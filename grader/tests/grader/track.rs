@@ -7,7 +7,7 @@ use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 use grader::model::{holes, track};
 
-use crate::support::{Course, manifest_dir, scratch};
+use crate::support::{LargeCopy, manifest_dir, shared_scratch};
 
 const NODE: &str = "project2-raftkv/own-raft/src/node.rs";
 const ELECTION: &str = "project2-raftkv/raft/src/election.rs";
@@ -26,22 +26,22 @@ pub fn trees() -> &'static Trees {
             (workspace, files.unwrap())
         };
         // A copy has its own scratch folder, which other tests do not use at the same time.
-        let clone = written("reference", &tree::read_course(&manifest_dir().join("..")).unwrap());
-        let mut files = tree::read_course(&clone.root).unwrap();
+        let clone = shared_scratch().join("reference");
+        let _ = std::fs::remove_dir_all(&clone);
+        let mut files = tree::read_course(&manifest_dir().join("..")).unwrap();
         let root = tree::text(&files, "Cargo.toml").unwrap();
         let root = grader::model::manifest::without_members(root, tree::authors_only).unwrap();
         files.insert("Cargo.toml".into(), root.into());
-        tree::sync(&clone.root, &files).unwrap();
-        let reference = Workspace::find(&clone.root).unwrap();
+        tree::sync(&clone, &files).unwrap();
+        let reference = Workspace::find(&clone).unwrap();
         Trees { track: cut(track::reference(&reference).unwrap()), holes: cut(reference) }
     })
 }
 
-pub fn written(name: &str, files: &Files) -> Course {
-    let root = scratch().join(format!("track-{name}"));
-    let _ = std::fs::remove_dir_all(&root);
-    tree::sync(&root, files).unwrap();
-    Course { root }
+pub fn written(name: &str, files: &Files) -> LargeCopy {
+    let copy = LargeCopy::empty(name);
+    tree::sync(&copy.root, files).unwrap();
+    copy
 }
 
 #[test]

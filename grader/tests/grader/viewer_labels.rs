@@ -1,14 +1,12 @@
 //! Tests the labels of the viewer in a real browser, in a laptop's window. The boxes are measured
 //! from the calls that draw text, not taken from the viewer's own records.
 
-use std::fs;
-
 use grader::grading::viewer::{Shown, page};
 use serde_json::json;
 use sim_base::cluster::protocol::{Channel, Role};
 use sim_base::trace::{Event, Line, Trace};
 
-use crate::browser::{Browser, chromium};
+use crate::support::pages::{browser, write_page};
 
 /// Draws ten views of sixty events. Returns the collisions, and counts the messages and their labels.
 const MEASURE: &str = "(() => {
@@ -93,18 +91,11 @@ fn broadcasts(nodes: u64, regions: u64) -> Vec<Line> {
 
 #[test]
 fn labels_use_the_height_and_do_not_overlap() {
-    let Some(program) = chromium() else {
-        crate::skip::skip("there is no chromium on the PATH (or TINYKV_CHROMIUM)");
-        return;
-    };
-    let folder = tempfile::tempdir().unwrap();
-    let mut browser = Browser::start(&program, 1366, 768);
+    let Some(mut browser) = browser(1366, 768) else { return };
     for (nodes, regions) in [(3, 4), (3, 1), (5, 1)] {
         let run = format!("{nodes} nodes with {regions} regions");
-        let file = folder.path().join(format!("{nodes}-{regions}.html"));
-        fs::write(&file, page(&Shown { lines: broadcasts(nodes, regions), ..Shown::default() }))
-            .unwrap();
-        browser.open(&format!("file://{}", file.display()));
+        let shown = Shown { lines: broadcasts(nodes, regions), ..Shown::default() };
+        browser.open(&write_page(&format!("{nodes}-{regions}"), &page(&shown)));
         browser.until("window.page !== undefined && window.page.frames > 0");
         let found = browser.eval(MEASURE);
         assert_eq!(found["collisions"], json!([]), "{run}");
@@ -124,10 +115,7 @@ fn labels_use_the_height_and_do_not_overlap() {
 
 #[test]
 fn an_altered_message_and_a_compaction_have_labels() {
-    let Some(program) = chromium() else {
-        crate::skip::skip("there is no chromium on the PATH (or TINYKV_CHROMIUM)");
-        return;
-    };
+    let Some(mut browser) = browser(1366, 768) else { return };
     let mut trace = Trace::new(true);
     broadcasts(2, 1).into_iter().take(9).for_each(|line| trace.line(line.t, || line.event));
     trace.alter(2, "the test removes [1@1]");
@@ -138,11 +126,8 @@ fn an_altered_message_and_a_compaction_have_labels() {
     trace.line(900, || compacted);
     assert!(trace.text().ends_with("last=1 compacted=1\n"), "{}", trace.text());
 
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("altered.html");
-    fs::write(&file, page(&Shown { lines: trace.lines().to_vec(), ..Shown::default() })).unwrap();
-    let mut browser = Browser::start(&program, 1366, 768);
-    browser.open(&format!("file://{}", file.display()));
+    let shown = Shown { lines: trace.lines().to_vec(), ..Shown::default() };
+    browser.open(&write_page("altered", &page(&shown)));
     browser.until("window.page !== undefined && window.page.frames > 0");
     let draw = "(() => { const texts = []; page.lanes.g.fillText = (text) => texts.push(text);
         page.lanes.show(0, 14); page.lanes.draw(page.cursor, page.node); return texts; })()";

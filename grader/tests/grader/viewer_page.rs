@@ -1,7 +1,6 @@
-//! Tests the trace viewer in a real browser: opening, stepping, filters and jumps, and its speed
+//! Tests the trace viewer in a real browser: opening, stepping, filters and jumps, and its work
 //! with a hundred thousand events.
 
-use std::fs;
 use std::time::Duration;
 
 use grader::grading::viewer::{Shown, page};
@@ -9,7 +8,8 @@ use serde_json::json;
 use sim_base::cluster::protocol::{Channel, Role};
 use sim_base::trace::{Event, Line};
 
-use crate::browser::{Browser, chromium};
+use crate::browser::Browser;
+use crate::support::pages::{browser, write_page};
 
 /// Creates a run of three nodes with `rounds` times about 20 events and a violation at the end.
 fn made_up(rounds: u64) -> Vec<Line> {
@@ -85,31 +85,23 @@ fn made_up(rounds: u64) -> Vec<Line> {
 
 struct Opened {
     browser: Browser,
-    _folder: tempfile::TempDir,
     took: Duration,
-    bytes: u64,
+    bytes: usize,
 }
 
-/// Writes a page with this many rounds and opens it. Returns `None` if there is no Chromium.
+/// Writes a page with this many rounds and opens it. Returns `None` if the test is skipped.
 fn open(rounds: u64) -> Option<Opened> {
-    let Some(program) = chromium() else {
-        crate::skip::skip("there is no chromium on the PATH (or TINYKV_CHROMIUM)");
-        return None;
-    };
+    let mut browser = browser(1280, 800)?;
     let shown = Shown { title: "made up".into(), lines: made_up(rounds), ..Shown::default() };
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("page.html");
-    fs::write(&file, page(&shown)).unwrap();
-    let mut browser = Browser::start(&program, 1280, 800);
-    let took = browser.open(&format!("file://{}", file.display()));
+    let html = page(&shown);
+    let took = browser.open(&write_page("page", &html));
     browser.until("window.page !== undefined && window.page.frames > 0");
-    let bytes = fs::metadata(&file).unwrap().len();
-    Some(Opened { browser, _folder: folder, took, bytes })
+    Some(Opened { browser, took, bytes: html.len() })
 }
 
 #[test]
 fn the_viewer_steps_filters_and_jumps() {
-    let Some(Opened { mut browser, _folder, .. }) = open(30) else { return };
+    let Some(Opened { mut browser, .. }) = open(30) else { return };
     let count = browser.eval("page.model.count").as_u64().unwrap();
     // The page opens at the violation.
     assert_eq!(browser.eval("page.cursor"), json!(count - 1));
@@ -157,7 +149,7 @@ fn a_hundred_thousand_events_open_at_once_and_scroll() {
         "events      size    open   a frame (median)   a frame (worst)   a scroll of the list"
     );
     for rounds in [50, 500, 5_000] {
-        let Some(Opened { mut browser, _folder, took, bytes }) = open(rounds) else { return };
+        let Some(Opened { mut browser, took, bytes }) = open(rounds) else { return };
         // Draw sixty frames while the view moves through the run, at different scales.
         let frames = "(async () => { const spent = []; const { lanes, model } = page;
             for (let k = 0; k < 60; k++) {
@@ -184,11 +176,19 @@ fn a_hundred_thousand_events_open_at_once_and_scroll() {
             bytes / 1024,
             took.as_millis()
         );
-        // The bounds allow for a machine that is ten times as busy as normal. The printed numbers
-        // are for a reader. A list with one element per row, or a frame that draws invisible
-        // events, would exceed the bounds.
-        assert!(took < Duration::from_secs(30), "{count} events took {took:?} to open");
-        assert!(median < 500.0, "{count} events: {median} ms a frame");
-        assert!(scroll < 500.0, "{count} events: {scroll} ms a scroll");
+        // The times are for a reader. The test counts the work, which must not grow with the run.
+        let rows = browser.eval("page.list.rows.childElementCount").as_u64().unwrap();
+        assert!((1..200).contains(&rows), "{count} events: the list has {rows} elements");
+        let narrow_frame = "(() => {
+            const { lanes, model } = page;
+            const middle = (lanes.first + lanes.last) / 2;
+            lanes.show(middle, middle + (lanes.last - lanes.first) * 100 / model.count);
+            let strokes = 0;
+            lanes.g.moveTo = () => strokes++;
+            lanes.draw(page.cursor, page.node);
+            return strokes;
+        })()";
+        let strokes = browser.eval(narrow_frame).as_u64().unwrap();
+        assert!((1..1_000).contains(&strokes), "100 of {count} events take {strokes} strokes");
     }
 }

@@ -123,11 +123,9 @@ fn replace_the_program_during_a_run(name: &str, is_undone: bool) {
             std::fs::rename("first", &program).unwrap();
         }"#;
     course.inject(LIB, "Store::put", swap);
-    let printed = course.grade(&["replay", "a_put_is", "--debugger"]).out;
-    let mut words = printed.split_whitespace().map(|word| word.trim_matches(['\'', '"', ',']));
-    let program = course.root.join(words.find(|word| word.contains("/main-")).unwrap());
+    let program = course.grade(&["replay", "a_put_is", "--debugger"]).debugged_program();
     // The debugger's program has other options than the graded one, and the same tests.
-    fs::copy(program, course.root.join("repaired")).unwrap();
+    fs::copy(course.root.join(program), course.root.join("repaired")).unwrap();
     if is_undone {
         course.write("undo", "");
     }

@@ -1,17 +1,16 @@
 //! Tests `--watch`: a change starts a new run, keys are answered, and `q` quits.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
-use std::time::Duration;
 
-use crate::support::Course;
+use crate::support::{Course, HANG_TIMEOUT, eventually};
 
 /// Waits for a line with this part, and returns the lines before it.
 pub fn wait_for(lines: &Receiver<String>, part: &str) -> String {
     let mut seen = Vec::new();
     loop {
-        match lines.recv_timeout(Duration::from_secs(60)) {
+        match lines.recv_timeout(HANG_TIMEOUT) {
             Ok(line) if line.contains(part) => return seen.join("\n"),
             Ok(line) => seen.push(line),
             Err(_) => panic!("no {part:?} in:\n{}", seen.join("\n")),
@@ -28,13 +27,18 @@ pub fn watch(course: &Course, arguments: &[&str]) -> (Child, ChildStdin, Receive
 pub fn start(command: &mut Command) -> (Child, ChildStdin, Receiver<String>) {
     let mut child =
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-    let (sender, lines) = channel();
-    let stdout = child.stdout.take().unwrap();
-    std::thread::spawn(move || {
-        BufReader::new(stdout).lines().map_while(Result::ok).try_for_each(|l| sender.send(l))
-    });
+    let lines = lines_of(child.stdout.take().unwrap());
     let keys = child.stdin.take().unwrap();
     (child, keys, lines)
+}
+
+/// Returns the lines of a program's output, as they arrive.
+pub fn lines_of(output: impl Read + Send + 'static) -> Receiver<String> {
+    let (sender, lines) = channel();
+    std::thread::spawn(move || {
+        BufReader::new(output).lines().map_while(Result::ok).try_for_each(|l| sender.send(l))
+    });
+    lines
 }
 
 #[test]
@@ -52,11 +56,7 @@ fn a_change_triggers_grading_and_keys_work() {
     // A save ends a run that hangs.
     let hang = "std::fs::write(\"hangs\", \"\").unwrap(); loop { std::thread::park(); }";
     course.replace("kv/src/lib.rs", "let wrong: u8 = \"\";", hang);
-    let hangs = (0..6_000).any(|_| {
-        std::thread::sleep(Duration::from_millis(10));
-        course.root.join("hangs").exists()
-    });
-    assert!(hangs, "the changed code did not run");
+    eventually("the run of the changed code", || course.root.join("hangs").exists());
     course.replace("kv/src/lib.rs", hang, "panic!(\"I am here\");");
     wait_for(&lines, "your code panicked: I am here");
     writeln!(keys, "n").unwrap();

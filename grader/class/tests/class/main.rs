@@ -1,7 +1,7 @@
 //! Tests for grading a class. Most of them use the toy course of the grader's own tests, which
 //! builds in a second. `examples/forty.rs` grades a class with the real course.
 
-#[path = "../../../interop/src/skip.rs"]
+#[path = "../../../sim/base/src/skip.rs"]
 mod skip;
 mod support;
 

@@ -5,7 +5,7 @@
 
 #[path = "../../src/browser.rs"]
 mod browser;
-#[path = "../../../interop/src/skip.rs"]
+#[path = "../../../sim/base/src/skip.rs"]
 mod skip;
 
 mod book;

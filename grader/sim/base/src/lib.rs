@@ -14,6 +14,7 @@ pub mod link;
 pub mod notation;
 pub mod rng;
 pub mod seam;
+pub mod skip;
 pub mod stopwatch;
 pub mod trace;
 

@@ -107,6 +107,6 @@ pub fn a_virtual_minute_is_cheap() {
         found.coverage.count(coverage::SYNCS),
     );
     assert!(found.virtual_us >= 60 * SECOND);
-    // A generous limit, because other tests run at the same time.
-    assert!(real.as_secs() < 10, "{real:?}");
+    // The time depends on the machine, so the test limits the work.
+    assert!(found.inputs < 100_000, "{} inputs", found.inputs);
 }

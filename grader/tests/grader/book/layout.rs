@@ -1,11 +1,9 @@
 //! Tests `docs/layout.js` in a real browser, on the HTML that mdBook writes.
 
-use std::fs;
-
 use serde_json::json;
 
 use super::read;
-use crate::browser::{Browser, chromium};
+use crate::support::pages::{browser, write_page};
 
 const BODY: &str = r#"<main>
 <h2 id="step">Step</h2><p>Text.</p><details id="a"><summary>A</summary>A trap.</details>
@@ -22,15 +20,10 @@ const BODY: &str = r#"<main>
 
 #[test]
 fn a_link_opens_its_folded_box_and_no_other() {
-    let Some(program) = chromium() else {
-        return crate::skip::skip("there is no chromium on the PATH (or TINYKV_CHROMIUM)");
-    };
-    let folder = tempfile::tempdir().unwrap();
-    let (file, script) = (folder.path().join("page.html"), read("docs/layout.js"));
+    let Some(mut browser) = browser(390, 800) else { return };
+    let script = read("docs/layout.js");
     let page = format!("<!doctype html><meta charset=utf-8>{BODY}<script>{script}</script>");
-    fs::write(&file, page).unwrap();
-    let mut browser = Browser::start(&program, 390, 800);
-    browser.open(&format!("file://{}#heading", file.display()));
+    browser.open(&format!("{}#heading", write_page("page", &page)));
     let open = "[...document.querySelectorAll('details[open]')].map((box) => box.id).join('')";
     assert_eq!(browser.eval(open), json!("b"));
     browser.until("Math.abs(document.getElementById('heading').getBoundingClientRect().top) < 2");

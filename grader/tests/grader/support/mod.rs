@@ -1,14 +1,27 @@
 //! Helpers for the tests: a scratch copy of a course, functions that change it, and the program
 //! `grade`.
 
+mod folders;
+pub mod pages;
+#[cfg(target_os = "linux")]
+pub mod terminal;
+mod times;
+
 use std::fs;
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use std::time::{Duration, Instant};
 
 use author::handout::{Scope, starter};
 use grader::generate::cut;
 use grader::model::build_folders::BuildFolders;
 use grader::model::tree::{self, Files};
+
+pub use folders::{LargeCopy, scratch, shared_scratch};
+use times::timeless;
+
+/// The limit of every wait. It only ends a hang, so it allows for a very busy machine.
+pub const HANG_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A scratch copy of a course.
 pub struct Course {
@@ -151,30 +164,39 @@ pub fn ran(output: &Output) -> Ran {
     }
 }
 
-/// Replaces times, which differ from run to run: `0.3 s` becomes `_._ s`.
-fn timeless(text: &str) -> String {
-    let mut chars: Vec<char> = text.chars().collect();
-    for at in 0..chars.len().saturating_sub(4) {
-        if let [a, '.', b, ' ', 's'] = chars[at..at + 5]
-            && a.is_ascii_digit()
-            && b.is_ascii_digit()
-        {
-            (chars[at], chars[at + 2]) = ('_', '_');
-        }
+/// Writes a shell script that can be run as a program.
+#[cfg(unix)]
+pub fn write_script(path: &Path, body: &str) {
+    use std::os::unix::fs::PermissionsExt;
+    // If this process wrote the file, another test's new child could inherit it while it is open.
+    // Running it would then fail with "Text file busy".
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", r#"printf '#!/bin/sh\n%s\n' "$1" >"$0""#]).arg(path).arg(body);
+    assert!(shell.status().expect("there is a shell").success());
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+/// Waits until a condition holds.
+#[track_caller]
+pub fn eventually(event: &str, has_happened: impl Fn() -> bool) {
+    let deadline = Instant::now() + HANG_TIMEOUT;
+    while !has_happened() {
+        assert!(Instant::now() < deadline, "{event} did not happen within {HANG_TIMEOUT:?}");
+        std::thread::sleep(Duration::from_millis(10));
     }
-    chars.into_iter().collect()
 }
 
 pub fn manifest_dir() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Returns a folder in `target`, which cargo provides for the scratch files of integration tests.
-pub fn scratch() -> PathBuf {
-    Path::new(env!("CARGO_TARGET_TMPDIR")).join("grader")
-}
-
 impl Ran {
+    /// Returns the test program that `replay --debugger` has named in its `launch.json`.
+    pub fn debugged_program(&self) -> String {
+        let value = self.out.lines().find_map(|line| line.trim().strip_prefix("\"program\": "));
+        serde_json::from_str(value.expect(&self.out).trim_end_matches(',')).unwrap()
+    }
+
     #[track_caller]
     pub fn says(&self, part: &str) -> &Self {
         // Ignore line breaks. The snapshots check them.

@@ -263,7 +263,10 @@ fn free_pages(kv: &Engine) -> Option<u64> {
 
 #[test]
 fn the_space_of_a_disk_is_measured() {
-    let disk = Disk::measure(&std::env::temp_dir()).unwrap();
+    // A file system in memory may be completely empty.
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("used"), [1; 4096]).unwrap();
+    let disk = Disk::measure(dir.path()).unwrap();
     assert!(0 < disk.available && disk.available < disk.capacity, "{disk:?}");
 }
 

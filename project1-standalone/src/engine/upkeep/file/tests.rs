@@ -164,14 +164,17 @@ fn a_start_reads_the_disk_and_not_the_cache() {
         work();
         read_from_disk() - before >= u64::from(KEYS) * 3_000
     };
-    let dir = tempfile::tempdir().unwrap();
+    // The system's temporary folder is often in memory, and the folder of the builds rarely is.
+    let dir = tempfile::tempdir_in(std::env::current_exe().unwrap().parent().unwrap()).unwrap();
     let open = || Engine::open(dir.path(), "kv.redb", &Options::default()).unwrap();
     put(&open(), 1, Durability::Immediate).unwrap();
-    // A file system in memory has no disk to read from.
     let has_disk = reaches_disk(&|| {
         let mut file = File::open(dir.path().join("kv.redb")).unwrap();
         rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).unwrap();
         io::copy(&mut file, &mut io::sink()).unwrap();
     });
-    assert!(!has_disk || reaches_disk(&|| drop(open())));
+    if !has_disk {
+        return sim::skip::skip("the system counts no reads from this disk");
+    }
+    assert!(reaches_disk(&|| drop(open())));
 }

@@ -1,0 +1,55 @@
+//! Runs the grader with a pseudo-terminal as its standard output.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::process::{Child, Command, Stdio};
+
+use rustix::fs::{Mode, OFlags};
+use rustix::pty::{self, OpenptFlags};
+use rustix::termios::{Winsize, tcsetwinsize};
+use sim_base::skip::skip;
+
+use super::{Ran, ran};
+
+/// A terminal for one run of a program.
+pub struct Terminal {
+    /// The end from which the test reads.
+    screen: File,
+    /// The end to which the program writes.
+    device: File,
+}
+
+impl Terminal {
+    /// Opens a terminal of this width. Returns `None` if the test is skipped instead.
+    pub fn open(columns: u16) -> Option<Self> {
+        let opened = Self::try_open(columns);
+        opened.map_err(|error| skip(&format!("there is no pseudo-terminal: {error}"))).ok()
+    }
+
+    fn try_open(columns: u16) -> io::Result<Self> {
+        let screen = pty::openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC)?;
+        pty::unlockpt(&screen)?;
+        let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
+        let device = rustix::fs::open(pty::ptsname(&screen, Vec::new())?, flags, Mode::empty())?;
+        tcsetwinsize(&device, Winsize { ws_row: 24, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 })?;
+        Ok(Terminal { screen: screen.into(), device: device.into() })
+    }
+
+    /// Starts a command, and returns the process and its output. The command is dropped here,
+    /// because the output ends only when all copies of the device are closed.
+    pub fn spawn(self, mut command: Command) -> (Child, File) {
+        command.env("TERM", "xterm").stdout(self.device).stderr(Stdio::null());
+        (command.spawn().expect("the program starts"), self.screen)
+    }
+
+    /// Runs a command to its end.
+    pub fn run(self, command: Command) -> Ran {
+        let (child, mut screen) = self.spawn(command);
+        let mut shown = Vec::new();
+        // Linux reports the end of a terminal's output as an error.
+        let _ = screen.read_to_end(&mut shown);
+        let mut output = child.wait_with_output().unwrap();
+        output.stdout = shown;
+        ran(&output)
+    }
+}
