@@ -28,6 +28,12 @@ from_conda_forge() { # from_conda_forge PROGRAM VERSION: puts it on the PATH, or
     PATH=$cache/$1-$2/bin:$PATH
 }
 
+from_apt() { # from_apt PACKAGE...
+    local as_root=()
+    [ "$EUID" -eq 0 ] || as_root=(sudo)
+    "${as_root[@]}" sh -c "apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q $*"
+}
+
 other_tests() { # other_tests OPTION...: `cargo test` for the packages that the README's command leaves out
     local students
     mapfile -t students < <(cargo tree --depth 0 --prefix none | sed -nE 's/^([^ ]+) v.*/--exclude=\1/p')
@@ -35,7 +41,7 @@ other_tests() { # other_tests OPTION...: `cargo test` for the packages that the 
 }
 
 setup.tools() {
-    local missing=() as_root=()
+    local missing=()
     # The official client in `grader/interop` needs a C compiler. The class sandbox needs
     # bubblewrap, and the tests of web pages need Chromium.
     command -v cc >/dev/null || missing+=(gcc libc6-dev)
@@ -52,10 +58,10 @@ setup.tools() {
     command -v npm >/dev/null || missing+=(npm)
     # `promise` copies only the files that differ between two releases.
     command -v rsync >/dev/null || missing+=(rsync)
-    [ ${#missing[@]} -gt 0 ] || return 0
-    [ "$EUID" -eq 0 ] || as_root=(sudo)
-    "${as_root[@]}" sh -c "apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q ${missing[*]}"
+    [ ${#missing[@]} -eq 0 ] || from_apt "${missing[@]}"
 }
+# This also fetches apt's lists, which name the mirror.
+setup.bare-tools() { from_apt debootstrap iproute2; }
 setup.crates() { cargo fetch --locked --quiet; }
 setup.tests() { cargo test --locked --no-run; }
 setup.other-tests() { other_tests --no-run; }
@@ -66,7 +72,7 @@ lint.format() { cargo fmt --all --check; }
 lint.go-format() { if gofmt -l grader/interop/clients | grep .; then fail 'run gofmt -w on these files'; fi; }
 lint.shell() {
     from_conda_forge shellcheck "$SHELLCHECK"
-    shellcheck --external-sources --check-sourced .ci/run .ci/platforms
+    shellcheck --external-sources --check-sourced .ci/run .ci/platforms .ci/bare
 }
 lint.python() {
     local tools=$logs/python new=(grader/src/student/tryout/client.py)
@@ -280,3 +286,5 @@ archives.release() {
     python3 grader/release/make.py "$logs/release" --trial --binary "$target/debug/tinykv" --book-builder .ci/platforms
     python3 grader/release/check.py "$logs/release"
 }
+
+bare.readme() { .ci/bare "$target/bare"; }

@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [lint, readme, quick, tests, check, starter, ladder, walks, track, clients, windows, book, archives, promise]
+        part: [lint, readme, quick, tests, check, starter, ladder, walks, track, clients, windows, book, archives, promise, bare]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -82,10 +82,7 @@ jobs:
           cd ../starter
           cargo grade >first.log || [ $? -eq 1 ]
           grep 'cargo grade hint' first.log
-      # These machines have no Chromium on the PATH. With CI=true, its tests would fail.
       - run: cargo test
-        env:
-          CI: "false"
 
   # New lints and warnings show up here before they reach a student.
   newest-rust:
