@@ -22,7 +22,7 @@ use super::commits::Commits;
 use super::intake::{Intake, Progress};
 use super::links::Links;
 use super::neighbours::Stores;
-use super::pace::{Pace, Tick};
+use super::pace::{Pace, Tick, work_time};
 use super::pd_client::Reports;
 use super::space::Space;
 use super::status::Metrics;
@@ -164,9 +164,9 @@ impl Driver {
         for to in receivers {
             self.store.snapshot_progress(to);
         }
-        let began = Instant::now();
+        let began = work_time();
         self.store.tick_regions()?;
-        let took = began.elapsed().as_micros().try_into().unwrap_or(0);
+        let took = work_time().saturating_sub(began).as_micros().try_into().unwrap_or(0);
         // A tick leaves each awake region busy.
         let (regions, awake) = (self.store.replicas.len(), self.store.busy.len());
         self.pace.record(Tick { began: now, took, regions, awake_regions: awake });

@@ -4,10 +4,14 @@
 //! than a tick to handle, they pile up until every vote arrives after its election has timed out.
 //! No region then finds a leader, so none falls asleep, and the overload never ends.
 //!
-//! So the regions get their next tick only after a multiple of the time that their last one took.
-//! That time grows with their number, and with the other work on the same core. The requests of
-//! clients do not count, so they cannot delay a failover. `raftstore/ticks.rs` lists the timers
-//! that slow down.
+//! So the regions get their next tick only after a multiple of the work that their last one took.
+//! That work grows with their number. The requests of clients do not count, so they cannot delay a
+//! failover. `raftstore/ticks.rs` lists the timers that slow down.
+//!
+//! A wait for a core is not work. If it counted, a wait of 25 ms would stop a store's heartbeats for
+//! longer than the election timeout of the others, and a busy laptop would keep losing its leaders.
+
+use std::time::Duration;
 
 use raftkv::peer::Micros;
 use raftkv::server::TICK;
@@ -32,10 +36,33 @@ const OVERLOAD_DELAY: Micros = 1_000_000;
 /// The shortest time between two warnings in the log.
 const WARNING_INTERVAL: Micros = 60_000_000;
 
+/// The number of ticks whose durations are kept.
+const RECENT_TICKS: usize = 8;
+
+/// A tick counts for at most this multiple of the shortest recent one.
+const MAX_COST_GROWTH_FACTOR: u64 = 4;
+
+/// Returns the processor time that this thread has used.
+#[cfg(any(target_os = "linux", target_os = "macos"))]
+pub(super) fn work_time() -> Duration {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
+    Duration::try_from(time).expect("processor time is not negative")
+}
+
+/// Returns the time since some fixed moment, waits included. Windows counts a thread's processor
+/// time in steps that are longer than most ticks.
+#[cfg(not(any(target_os = "linux", target_os = "macos")))]
+pub(super) fn work_time() -> Duration {
+    static START: std::sync::LazyLock<std::time::Instant> =
+        std::sync::LazyLock::new(std::time::Instant::now);
+    START.elapsed()
+}
+
 /// A tick of the regions.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Tick {
     pub(super) began: Micros,
+    /// The duration, by [`work_time`].
     pub(super) took: Micros,
     pub(super) regions: usize,
     pub(super) awake_regions: usize,
@@ -44,7 +71,8 @@ pub(super) struct Tick {
 /// Decides when the regions get their next tick.
 #[derive(Debug, Default)]
 pub(super) struct Pace {
-    last_took: Micros,
+    /// The durations of the last ticks, the newest first.
+    recent: [Micros; RECENT_TICKS],
     next_tick: Micros,
     /// The first tick of the current series of slow ticks.
     slow_since: Option<Micros>,
@@ -61,10 +89,18 @@ impl Pace {
         self.is_overloaded
     }
 
+    /// Notes a tick's duration, and returns the part that counts. A few long ticks mean nothing,
+    /// because [`work_time`] can still contain a wait: on Windows, or in a paused virtual machine.
+    fn cost(&mut self, took: Micros) -> Micros {
+        let previous = self.recent[0];
+        self.recent.rotate_right(1);
+        self.recent[0] = took;
+        let shortest = self.recent.into_iter().fold(took, Micros::min);
+        took.min(previous).min(MAX_COST_GROWTH_FACTOR * shortest)
+    }
+
     pub(super) fn record(&mut self, Tick { began, took, regions, awake_regions: awake }: Tick) {
-        // One long tick means nothing: the process may have been paused.
-        let cost = took.min(self.last_took);
-        self.last_took = took;
+        let cost = self.cost(took);
         let awake_cost = cost * awake as u64 / regions.max(1) as u64;
         let delay = ASLEEP_TICK_GAP_FACTOR * cost
             + (AWAKE_TICK_GAP_FACTOR - ASLEEP_TICK_GAP_FACTOR) * awake_cost;
@@ -114,9 +150,27 @@ mod tests {
     }
 
     #[test]
+    fn waits_among_cheap_ticks_cost_no_tick() {
+        for waits_in_a_row in 1..8 {
+            let mut pace = Pace::default();
+            let took = |tick| if tick % 8 < waits_in_a_row { 30_500 } else { 500 };
+            assert_eq!(ticks(&mut pace, 0, 1_000, took), 200, "{waits_in_a_row} waits in a row");
+        }
+    }
+
+    #[cfg(any(target_os = "linux", target_os = "macos"))]
+    #[test]
+    fn a_wait_is_not_work() {
+        let wait = Duration::from_millis(200);
+        let began = work_time();
+        std::thread::sleep(wait);
+        assert!(work_time() < began + wait);
+    }
+
+    #[test]
     fn an_overload_ends_when_the_regions_sleep() {
         let mut pace = Pace::default();
-        assert_eq!(ticks(&mut pace, 0, 1_000, |_| 10_000), 41);
+        assert_eq!(ticks(&mut pace, 0, 1_000, |_| 10_000), 46);
         assert!(pace.is_overloaded());
         assert_eq!(ticks(&mut pace, 10_050_000, 0, |_| 10_000), 200);
         assert!(!pace.is_overloaded());
