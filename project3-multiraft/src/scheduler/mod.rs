@@ -80,6 +80,8 @@ pub mod server;
 mod space;
 mod step;
 mod store;
+#[cfg(all(test, feature = "server"))]
+mod test_world;
 
 pub use balance_leader::balance_leader;
 pub use balance_region::balance_region;

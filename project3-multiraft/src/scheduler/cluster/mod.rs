@@ -5,8 +5,9 @@
 //! half done. For example, checking the epoch of a heartbeat and updating the map are one step.
 //!
 //! The methods are grouped by file: `stores` (also ids and timestamps), `regions`, `split`,
-//! `schedule`, `majority`, `admin`, `gc` and `restart`.
+//! `schedule`, `majority`, `abandoned`, `admin`, `gc` and `restart`.
 
+mod abandoned;
 mod admin;
 mod gc;
 mod invariants;

@@ -4,7 +4,7 @@
 //! step. Each tick sends overdue orders again, repairs regions that lack replicas, and balances the
 //! stores.
 //!
-//! `majority` decides which steps are safe.
+//! `majority` decides which steps are safe, and `abandoned` which are not worth waiting for.
 
 use prost::Message as _;
 use proto::metapb::StoreState;
@@ -45,6 +45,7 @@ impl Cluster {
         self.push(now);
         if self.has_tail() && self.is_prepared(now) {
             self.relieve_short_stores(now);
+            self.remove_abandoned_learners(now);
             self.patrol(now);
             let (leaders, regions) =
                 (self.config.leader_schedule_limit, self.config.region_schedule_limit);
@@ -253,6 +254,9 @@ impl Cluster {
                 };
                 if into.is_some_and(|store| self.is_lost(store, now)) {
                     self.operators.end(region, Status::Cancel, "the new store is lost", now);
+                } else if self.awaits_abandoned_peer(info, now) {
+                    let reason = "the new store is silent, and is being removed";
+                    self.operators.end(region, Status::Cancel, reason, now);
                 } else if self.takes_majority(info, &[step], now) {
                     self.operators.end(region, Status::Cancel, NO_MAJORITY, now);
                 } else {

@@ -2,6 +2,7 @@
 //!
 //! In each round, stores die while the regions sleep or are awake. Then an administrator moves
 //! leaders, splits regions, removes copies and lowers their number, while dead stores may return.
+//! At the end, a new store dies while it receives its first copies, and is removed.
 //!
 //! The judge knows which stores run, and ignores all reports. If most voters of a region run, no
 //! order may change that. The scheduler needs [`WINDOW`] to learn of a death, so a store counts as
@@ -33,6 +34,10 @@ pub fn tests<const PROJECT: u8>() -> Vec<Test<Cluster>> {
 }
 
 const STORES: [NodeId; 6] = [1, 2, 3, 4, 5, 6];
+
+/// The stores that announce themselves only in the last round.
+const FAILING_STORE: NodeId = 7;
+const LAST_STORE: NodeId = 8;
 
 /// The time after a death, or after the start of a leader's store, that the guard does not cover.
 /// `operations.md` states it.
@@ -89,11 +94,9 @@ fn servers_keep_their_majority_under_any_order(run: &mut Run<'_, Cluster>, _: u8
     storm.kill(1)?;
     let leaving = storm.pick_running();
     storm.scheduler.borrow_mut().cluster.remove_store(leaving).expect("the store is known");
-    let is_empty = |scheduler: &Scheduler| {
-        scheduler.cluster.stores().any(|store| store.id() == leaving && store.is_tombstone())
-    };
-    storm.expect_end("a leaving store is not emptied", is_empty)?;
+    storm.expect_end("a leaving store is not emptied", |scheduler| scheduler.is_buried(leaving))?;
     storm.expect_repairs()?;
+    storm.lose_a_new_store()?;
     if storm.risky_orders == 0 {
         let aim = "some voters must change while another one is dead";
         return Err(Failure::broke("the storm misses its aim", aim, "none has"));
@@ -111,7 +114,7 @@ impl<'w, 'a> Storm<'w, 'a> {
             config.region_schedule_limit = 0;
         }
         let scheduler = Rc::new(RefCell::new(Scheduler::new(config, &STORES)));
-        let stores = StoreConfig { lease_read: true, ..StoreConfig::new(STORES.len() as u64, 1) };
+        let stores = StoreConfig { lease_read: true, ..StoreConfig::new(LAST_STORE, 1) };
         let world = World::new(run, stores.setup(), Box::new(Connected(scheduler.clone())))?;
         let (dead, restarts) = (BTreeMap::new(), BTreeMap::new());
         Ok(Storm { world, scheduler, copies: 3, dead, restarts, risky_orders: 0 })
@@ -150,12 +153,50 @@ impl<'w, 'a> Storm<'w, 'a> {
         let mut victims: Vec<NodeId> = voters(&self.pick_region()).into_iter().collect();
         for _ in 0..deaths {
             let store = victims.remove(self.world.rng().below(victims.len()));
-            let fault = self.world.fault(Fault::Crash(Who::Node(store), Cut::Power), None)?;
-            self.dead.insert(store, Death { time: self.world.now(), fault });
-            self.scheduler.borrow_mut().running.remove(&store);
+            self.crash(store)?;
         }
         let pause = if self.world.rng().chance(70) { WINDOW } else { 0 };
         self.run_for(pause)
+    }
+
+    fn crash(&mut self, store: NodeId) -> Outcome {
+        let fault = self.world.fault(Fault::Crash(Who::Node(store), Cut::Power), None)?;
+        self.dead.insert(store, Death { time: self.world.now(), fault });
+        self.scheduler.borrow_mut().running.remove(&store);
+        Ok(())
+    }
+
+    /// Lets the regions need a new store, which dies and is removed. Another one takes its place.
+    fn lose_a_new_store(&mut self) -> Outcome {
+        // Four stores are left in service.
+        self.set_copies(5);
+        let has_four = |scheduler: &Scheduler| {
+            scheduler.cluster.regions().iter().all(|info| voters(info).len() == 4)
+        };
+        self.expect_end("a region lacks its fourth copy", has_four)?;
+        self.scheduler.borrow_mut().announce(FAILING_STORE, self.world.now() / MS);
+        let scheduler = self.scheduler.clone();
+        let has_sent = |_: &World<'_, '_>| !scheduler.borrow().sent.is_empty();
+        self.world.run_until(REPAIR_TIMEOUT, has_sent)?;
+        // The death comes before, during or after the snapshots and the promotions.
+        let life = *self.world.rng().pick(&[0, 0, 20 * MS, 100 * MS, 500 * MS, 2 * SECOND]);
+        self.run_for(life)?;
+        self.crash(FAILING_STORE)?;
+
+        let died = self.world.now();
+        self.run_for(5 * SECOND)?;
+        scheduler.borrow_mut().cluster.remove_store(FAILING_STORE).expect("the store is known");
+        scheduler.borrow_mut().announce(LAST_STORE, self.world.now() / MS);
+        self.expect_end("a failed store is not emptied", |s| s.is_buried(FAILING_STORE))?;
+        let waited = self.world.now() - died;
+        if waited >= LOST_DELAY - 5 * SECOND {
+            return Err(Failure::broke(
+                "a repair waits until a removed store counts as lost",
+                format!("n{FAILING_STORE} was removed 5 s after its death"),
+                format!("it kept a peer for {} s", waited / SECOND),
+            ));
+        }
+        self.expect_repairs()
     }
 
     /// Restarts a dead store. Returns false if there is none.

@@ -48,18 +48,32 @@ pub struct Scheduler {
     next_tick: Millis,
 }
 
+fn store(id: NodeId) -> Store {
+    Store { id, address: format!("s{id}:1"), ..Default::default() }
+}
+
 impl Scheduler {
     /// Creates a scheduler whose first region is on store 1.
     pub fn new(config: Config, stores: &[NodeId]) -> Scheduler {
-        let store = |id| Some(Store { id, address: format!("s{id}:1"), ..Default::default() });
         let mut cluster = Cluster::open(config, [], 1, 0).expect("there is no saved data");
         let region = Some(first_region(1));
-        cluster.bootstrap(BootstrapRequest { header: HEADER, store: store(1), region }, 0);
+        cluster.bootstrap(BootstrapRequest { header: HEADER, store: Some(store(1)), region }, 0);
         for &id in stores {
-            cluster.put_store(PutStoreRequest { header: HEADER, store: store(id) }, 0);
+            cluster.put_store(PutStoreRequest { header: HEADER, store: Some(store(id)) }, 0);
         }
         let running = stores.iter().copied().collect();
         Scheduler { cluster, running, commands: Vec::new(), sent: Vec::new(), next_tick: 0 }
+    }
+
+    /// Adds a new store to the cluster.
+    pub fn announce(&mut self, id: NodeId, now: Millis) {
+        self.cluster.put_store(PutStoreRequest { header: HEADER, store: Some(store(id)) }, now);
+        self.running.insert(id);
+    }
+
+    /// Returns true if a store was removed for good.
+    pub fn is_buried(&self, id: NodeId) -> bool {
+        self.cluster.stores().any(|store| store.id() == id && store.is_tombstone())
     }
 
     /// Handles a store's message, and returns the direct answer.
