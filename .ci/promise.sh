@@ -69,6 +69,7 @@ setup.starter() {
     today=$(todays_tree)
     enter new "$today"
     cargo grade handout "$logs/starter"
+    cargo grade handout "$logs/track-starter" --own-raft
 }
 
 # By itself, cargo-semver-checks would build each crate apart, with the newest dependencies.
@@ -157,4 +158,32 @@ checkpoint() { # `class` compiles the solved files of an older checkpoint with t
     done
     enter new "$mixed"
     type_check
+}
+
+promise.sources() { each_release sources; }
+sources() { # Without a record, `class` compiles a release's whole `src` folders with today's fixed files.
+    local tree starter mixed folder
+    if ! git merge-base --is-ancestor 9162040c "$1"; then
+        echo 'skipped: sources from before 0.1.19 may need a review' && return
+    fi
+    tree=$(release_tree "$1")
+    enter old "$tree"
+    cargo fetch --locked --quiet
+    cargo --quiet grade handout "$logs/$1-starter"
+    cargo --quiet grade handout "$logs/$1-track-starter" --own-raft
+    for starter in track-starter starter; do
+        mixed=$logs/$1-mixed-$starter
+        cp -r "$logs/$starter" "$mixed"
+        cd "$logs/$1-$starter" || return
+        grep -rlF 'crate::hole(' project* | while read -r file; do cp "$tree/$file" "$file"; done
+        find project* -path '*/src/hole.rs' -printf '%h\n' | while read -r folder; do
+            rsync --recursive --relative --checksum --delete "$folder/" "$mixed"
+        done
+        rsync --checksum --ignore-missing-args --files-from="$mixed/grader/fixed-files.txt" "$logs/$starter" "$mixed"
+        enter new "$mixed"
+        type_check
+    done
+    # These jobs share state with a fixed file, so the right types are not enough.
+    cargo test --quiet --locked --package standalone --no-default-features --lib -- shrink expiry | tee "$logs/upkeep"
+    grep -q '^test result: ok. [1-9]' "$logs/upkeep" || fail 'no test of shrinking or expiry has run'
 }

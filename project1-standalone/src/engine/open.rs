@@ -76,7 +76,7 @@ impl Options {
         let file = FileBackend::new(file).map_err(|e| open_error(path, e))?;
         let file = CheckedFile::new(file, checksums.clone());
         let db = builder.create_with_backend(file).map_err(|e| open_error(path, e))?;
-        Ok(Current { db, reader_token: Arc::default(), checksums: Some(checksums) })
+        Ok(Current::new(db, Some(checksums)))
     }
 
     // Creates the missing tables, because a snapshot cannot. redb creates a table when a write
@@ -207,12 +207,7 @@ impl Engine {
     fn without_path(file: impl StorageBackend, options: &Options, damage: Damage) -> Result<Self> {
         let db = options.builder().create_with_backend(file);
         let db = db.map_err(|e| open_error(Path::new("in memory"), e))?;
-        Self::new(
-            Current { db, reader_token: Arc::default(), checksums: None },
-            options,
-            None,
-            damage,
-        )
+        Self::new(Current::new(db, None), options, None, damage)
     }
 
     fn new(
@@ -222,13 +217,15 @@ impl Engine {
         damage: Damage,
     ) -> Result<Self> {
         options.create_tables(&current.db)?;
+        let next_expiry_second = Arc::default();
         let shared = Shared {
             current: RwLock::new(current),
             shrink: Mutex::default(),
             shrinking: false.into(),
             file: path.map(|path| (path, options.clone())),
             damage,
-            next_expiry_second: 0.into(),
+            next_expiry: Arc::clone(&next_expiry_second),
+            next_expiry_second,
         };
         Ok(Engine { shared: Arc::new(shared), cfs: options.cfs.clone().into(), before_step: None })
     }
