@@ -73,18 +73,36 @@ struct Published {
     points: String,
     sources: String,
     conditions: Conditions,
-    adjustment: Option<String>,
+    #[serde(flatten)]
+    basis: Basis,
+}
+
+/// The gradebook's part in a final score.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Basis {
+    /// The descriptions of late days and points by hand.
+    pub adjustment: Option<String>,
+    /// The column's points for a full solution, if they are not the course's.
+    pub out_of: Option<f64>,
+    /// The score in the column's points. Reports before 0.1.21 did not save it.
+    pub total: Option<f64>,
 }
 
 impl Published {
-    fn of(score: &Score, adjustment: Option<String>) -> Self {
+    fn of(score: &Score, basis: Basis) -> Self {
         let points = format!("{:.2}", sum::round(score.points + score.extra));
         let (sources, conditions) = (score.sources.clone(), score.conditions.clone());
-        Published { points, sources, conditions, adjustment }
+        Published { points, sources, conditions, basis }
     }
 
     fn adjustments(&self) -> impl Iterator<Item = &str> {
-        self.adjustment.iter().flat_map(|all| all.split("; "))
+        self.basis.adjustment.iter().flat_map(|all| all.split("; "))
+    }
+
+    /// Returns the score in the column's points, as a review states it. `factor` converts the
+    /// course's points if the score has no such number.
+    fn in_column(&self, factor: f64) -> f64 {
+        self.basis.total.unwrap_or_else(|| self.points.parse().unwrap_or(0.0) * factor)
     }
 
     fn why(&self, before: &Published) -> String {
@@ -98,6 +116,8 @@ impl Published {
         let removed = before.adjustments().filter(|old| self.adjustments().all(|new| new != *old));
         parts.extend(removed.map(|old| format!("no longer applies: {old}")));
         let adjustment = &*parts.join("; ");
+        let has_new_scale =
+            before.basis.total.is_some() && self.basis.out_of != before.basis.out_of;
         let causes = [
             (self.sources != before.sources, "the graded files changed"),
             (now.rules != then.rules, rules),
@@ -105,7 +125,8 @@ impl Published {
             (now.hidden_seeds != then.hidden_seeds, "the hidden seeds changed"),
             (now.rustc != then.rustc, "the compiler changed"),
             (now.sandbox != then.sandbox, "the sandbox changed"),
-            (self.adjustment != before.adjustment, adjustment),
+            (has_new_scale, "the column's scale changed"),
+            (self.basis.adjustment != before.basis.adjustment, adjustment),
         ];
         let causes: Vec<&str> = causes.iter().filter(|(is, _)| *is).map(|(_, why)| *why).collect();
         if causes.is_empty() {
@@ -138,28 +159,25 @@ pub(crate) fn adopt(out: &Path) -> Result<()> {
     }
     // A damaged record is graded again, so it must not stop the run here.
     let scores = record::load(out, |_| true).unwrap_or_default();
-    log_changes(out, &scores, &vec![None; scores.len()]).map(drop)
+    log_changes(out, &scores, &vec![Basis::default(); scores.len()]).map(drop)
 }
 
 /// Compares the scores with those of the last reports, and appends the differences to
-/// `changes.csv`. Returns them as lines for the terminal.
-pub(crate) fn log_changes(
-    out: &Path,
-    scores: &[Score],
-    adjustments: &[Option<String>],
-) -> Result<String> {
+/// `changes.csv`. Returns them as lines for the terminal, in the column's points.
+pub(crate) fn log_changes(out: &Path, scores: &[Score], bases: &[Basis]) -> Result<String> {
     let mut known = published(out);
     let log = out.join("changes.csv");
     let earlier =
         fs::read(&log).unwrap_or_else(|_| format!("{BOM}student,before,after,why\n").into());
     let (mut table, mut lines) = (csv::Writer::from_writer(earlier), String::new());
-    for (score, adjustment) in scores.iter().zip(adjustments) {
-        let now = Published::of(score, adjustment.clone());
+    for (score, basis) in scores.iter().zip(bases) {
+        let now = Published::of(score, basis.clone());
         if let Some(before) = known.get(&score.id).filter(|before| before.points != now.points) {
             let why = now.why(before);
             table.write_record([&tame(&score.id), &before.points, &now.points, &tame(&why)])?;
-            lines +=
-                &format!("changed: {}: {} -> {}: {why}\n", score.id, before.points, now.points);
+            let factor = basis.out_of.map_or(1.0, |most| most / f64::from(score.worth));
+            let [before, now] = [before, &now].map(|score| score.in_column(factor));
+            lines += &format!("changed: {}: {before:.2} -> {now:.2}: {why}\n", score.id);
         }
         known.insert(score.id.clone(), now);
     }

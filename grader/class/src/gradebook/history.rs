@@ -8,6 +8,10 @@
 //! An export does not say who wrote a mark. So the folder also remembers the numbers that it has
 //! written, and a regrade may replace those. Any other mark needs a row that has seen it.
 //!
+//! Putting a mailed file into the download is a decision, too, and the next download undoes it. So
+//! earlier work that returns with a lower score needs review. New work with a lower score does not.
+//!
+//! `accept` is about a number, so it also covers new remarks on the same work and score.
 //! Added points and extensions are about the student and not about the work, so they always hold.
 
 use std::collections::BTreeSet;
@@ -18,6 +22,7 @@ use super::manual::Word;
 use super::plan::Row;
 use super::situation::{Situation, Work};
 use crate::roster::sheet::number;
+use crate::sum;
 
 /// The past of one student's cell.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -33,6 +38,10 @@ pub(super) struct History {
     settled: Option<Situation>,
     /// The work for which the late days were typed.
     dated: Option<Work>,
+    /// The last situation with a score, apart from those in which earlier work has returned.
+    scored: Option<Situation>,
+    /// The work that had a score before that.
+    replaced: Vec<Work>,
 }
 
 impl History {
@@ -73,11 +82,15 @@ impl History {
     /// Moves on to the report that shows `now`. Returns a reason for a review for each decision
     /// that no longer fits. Each reason says what has changed, and how to end the review.
     pub fn check(&mut self, row: &Row<'_>, now: Situation, cell: Cell) -> Vec<String> {
+        let now = Situation { total: now.number.and(cell.total).map(sum::round), ..now };
         self.follow(row, &now);
+        let returned_work = self.follow_scores(row, &now);
         let then = self.settled.as_ref().unwrap_or(&now);
         let reasons = [
             outdated_override(row, then, &now, cell),
             new_group(row, then, &now),
+            lost_group(row, then, &now),
+            returned_work,
             self.outdated_days(&now, cell),
             self.new_mark(row, cell),
         ];
@@ -91,10 +104,38 @@ impl History {
 
     fn outdated_days(&self, now: &Situation, cell: Cell) -> Option<String> {
         let days = now.typed_days.filter(|_| cell.counts_days && now.number.is_some())?;
-        (!self.dated.as_ref()?.is_same(&now.work)).then(|| format!(
-            "the work is now {}, but the {days} in its `late days` was typed for other work; correct that cell, or accept the score anew",
+        let dated = self.dated.as_ref().filter(|dated| !dated.is_same(&now.work))?;
+        let when =
+            if dated.upload.is_empty() { "before any work had arrived" } else { "for other work" };
+        Some(format!(
+            "the work is now {}, but the {days} in its `late days` was typed {when}; correct that cell, or accept the score anew",
             now.work.upload
         ))
+    }
+
+    /// Notes the work that has a score now. Returns the reason for a review instead, if that is
+    /// earlier work with a lower score.
+    fn follow_scores(&mut self, row: &Row<'_>, now: &Situation) -> Option<String> {
+        if self.scored.is_none() {
+            self.scored = self.seen.clone().filter(|seen| seen.number.is_some());
+        }
+        let number = now.number?;
+        if let Some(last) = self.scored.as_ref().filter(|last| !last.work.may_be(&now.work)) {
+            let has_returned = self.replaced.iter().any(|work| work.may_be(&now.work));
+            let is_open = row.decision.is_none() && !row.is_excused;
+            if let Some(higher) = last.number.filter(|last| *last > number)
+                && has_returned
+                && is_open
+            {
+                return Some(format!(
+                    "earlier work is back: {}, with the score {number:.2}. It had been replaced by {}, with {higher:.2}; if that work counts, put it into the download again",
+                    now.work.upload, last.work.upload
+                ));
+            }
+            self.replaced.push(last.work.clone());
+        }
+        self.scored = Some(now.clone());
+        None
     }
 
     fn new_mark(&self, row: &Row<'_>, cell: Cell) -> Option<String> {
@@ -164,15 +205,37 @@ fn outdated_override(
     } else if let Some(doubt) = now.doubts.iter().find(|doubt| !then.doubts.contains(doubt)) {
         format!("other files have arrived ({doubt})")
     } else if row.is_kept() {
-        let mark = then.mark.as_ref().filter(|_| now.mark.is_none())?;
-        format!("the mark {mark:?} has vanished from the roster")
+        outdated_mark(then, now)?
     } else {
         let (set, number) = cell.set.zip(now.number).filter(|_| now.number != then.number)?;
         (number > set + 0.005).then(|| format!("the grader's score has become {number:.2}"))?
     };
-    Some(format!(
-        "since the decision {}, {change}; delete its row for --override, or edit its reason if it still holds",
-        row.overrides().join(" and ")
+    let next = if row.is_shared {
+        "its row for --override is for the whole group, so edit its reason if it holds for all members, or else replace it with rows for those members to whom it applies"
+    } else {
+        "delete its row for --override, or edit its reason if it still holds"
+    };
+    Some(format!("since the decision {}, {change}; {next}", row.overrides().join(" and ")))
+}
+
+/// Says what has changed for a mark that the instructor has decided to keep, if that matters.
+fn outdated_mark(then: &Situation, now: &Situation) -> Option<String> {
+    let Some(mark) = &now.mark else {
+        return Some(format!("the mark {:?} has vanished from the roster", then.mark.as_ref()?));
+    };
+    let total = now.total?;
+    let has_risen = then.total.map_or(now.number > then.number, |before| total > before);
+    (has_risen && total > number(mark)?).then(|| {
+        format!("the grader's score has become {total:.2}, which is above the mark {mark}")
+    })
+}
+
+/// Explains missing work if a group's files used to count.
+fn lost_group(row: &Row<'_>, then: &Situation, now: &Situation) -> Option<String> {
+    let had_files = !then.group.is_empty() && !then.work.upload.is_empty();
+    (had_files && row.is_missing()).then(|| format!(
+        "it had the files of the group {}; check the roster's column `group`, and that {} is in the download",
+        now.group, then.work.upload
     ))
 }
 

@@ -3,43 +3,39 @@
 //! A table that a command names replaces the saved one. But a new export has no cell that was typed
 //! into the old one, and a second table for `--override` or `--add` has no row of the first. Scores
 //! would then change without any decision. So each student's typed cells and rows are compared with
-//! those of the earlier plan, and a loss stops the run. A loss is on purpose if the same file is
-//! passed again, or if the whole table or column is empty.
+//! those of the last run that had the student, and a loss stops the run. A loss is on purpose if the
+//! same file is passed again, or if the whole table or column is empty.
+//!
+//! Added points also lose their meaning when the column gets another maximum.
 
 use std::collections::BTreeMap;
 
 use grader::model::given::some;
 
-use super::manual::{Directory, Kind, Manual};
+use super::manual::{Directory, Kind};
 use super::plan::{Plan, Row};
+use super::typed::{Typed, TypedRow};
 
 /// The place in which something was typed.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Place<'a> {
+enum Place {
     Column(&'static str),
-    Table(Kind, &'a str),
+    Groups,
+    Table(Kind, String),
+    /// A table for `--add` whose rows were written for the first maximum, and now meet the second.
+    Scale(String, [String; 2]),
 }
 
 impl<'a> Plan<'a> {
     /// Compares the tables with those of the `earlier` run in the same report folder.
     pub fn stop_at_losses(&mut self, earlier: &Plan<'a>) {
         let directory = Directory::new(&self.book.entries, self.roster.as_ref());
-        let mut lost = BTreeMap::<Place<'_>, Vec<String>>::new();
-        for (id, before) in &earlier.rows {
-            // A new surname or another kind of export gives a student a new id.
-            let namesakes = || {
-                let teams = [directory.fits(id), directory.fits(&before.entry.upload)].concat();
-                let mut ids = teams.concat().into_iter().map(|entry| entry.id.as_str());
-                ids.find(|id| !earlier.rows.contains_key(id))
-            };
-            let Some(now) = self.rows.get(id).or_else(|| self.rows.get(namesakes()?)) else {
-                continue;
-            };
-            // A student who has left the roster gets no number, even if the file has stayed.
-            if before.entry.row.is_some() && now.entry.row.is_none() {
-                continue;
-            }
-            for (place, what) in self.vanished(earlier, before, now) {
+        let mut lost = BTreeMap::<Place, Vec<String>>::new();
+        for before in earlier.all_typed() {
+            let entry = self.book.successor(&directory, earlier.book, &before.entry);
+            let Some(now) = entry.and_then(|entry| self.rows.get(&*entry.id)) else { continue };
+            let rows = before.rows.iter().filter_map(|row| self.lost_row(row, before.maximum, now));
+            for (place, what) in self.lost_cells(&before, now).into_iter().chain(rows) {
                 lost.entry(place).or_default().push(format!("{what} for {}", now.entry.id));
             }
         }
@@ -48,19 +44,14 @@ impl<'a> Plan<'a> {
         self.stops.extend(self.book.edited_files());
     }
 
-    /// Returns everything that was typed for a student, and has vanished by accident.
-    fn vanished(
-        &self,
-        earlier: &Plan<'a>,
-        before: &Row<'a>,
-        now: &Row<'_>,
-    ) -> Vec<(Place<'a>, String)> {
+    /// Returns the student's cells in the roster that have vanished by accident.
+    fn lost_cells(&self, before: &Typed, now: &Row<'_>) -> Vec<(Place, String)> {
         let mut lost = Vec::new();
         if let Some(roster) = self.roster.as_ref().filter(|_| self.penalty() > 0.0) {
             let students = || roster.students.values();
             // A typed 0 matters only if the platform counts days.
             let matters = |days: &f64| *days > 0.0 || now.late_days > Some(0.0);
-            let days = before.typed_days.filter(matters).filter(|_| now.typed_days.is_none());
+            let days = before.late_days.filter(matters).filter(|_| now.typed_days.is_none());
             let has_no_days = roster.has_late_days() && students().all(|s| s.late_days.is_none());
             let extension = before.extension.filter(|days| *days > 0.0 && now.extension.is_none());
             let has_no_extension =
@@ -72,23 +63,35 @@ impl<'a> Plan<'a> {
                 lost.extend(days.map(|days| (Place::Column(title), days.to_string())));
             }
         }
-
-        let overrides = before.decision.filter(|_| now.decision.is_none());
-        let is_gone = |old: &&Manual| {
-            old.points != 0.0
-                && now.added.iter().all(|new| new.reason != old.reason)
-                // The review of two sittings asks to leave one out.
-                && !earlier.sittings.contains(&old.table)
-        };
-        let additions = before.added.iter().copied().filter(is_gone);
-        let overrides = overrides.into_iter().map(|row| (Kind::Override, row));
-        for (kind, row) in overrides.chain(additions.map(|row| (Kind::Addition, row))) {
-            let is_empty = self.book.rules.rows(kind).is_empty();
-            if !is_empty && !self.book.passes_again(earlier.book, kind, &row.table) {
-                lost.push((Place::Table(kind, &row.table), row.text()));
-            }
+        let lacks_groups = self.roster.as_ref().is_some_and(|roster| !roster.has_groups());
+        if lacks_groups && !before.entry.group.is_empty() && now.entry.upload != before.entry.upload
+        {
+            lost.push((Place::Groups, before.entry.group.clone()));
         }
         lost
+    }
+
+    /// Returns a row if it has vanished by accident, or was written for another `maximum`.
+    fn lost_row(
+        &self,
+        old: &TypedRow,
+        maximum: Option<f64>,
+        now: &Row<'_>,
+    ) -> Option<(Place, String)> {
+        let new = match old.kind {
+            Kind::Override => now.decision,
+            Kind::Addition => now.added.iter().copied().find(|new| new.reason == old.row.reason),
+        };
+        let place = match new {
+            None if !self.book.may_drop(old) => Place::Table(old.kind, old.row.table.clone()),
+            // An override states its own scale.
+            Some(new) if old.kind == Kind::Addition && new.points == old.row.points => {
+                let (then, now) = maximum.zip(self.maximum()).filter(|(then, now)| then != now)?;
+                Place::Scale(new.table.clone(), [then.to_string(), now.to_string()])
+            }
+            _ => return None,
+        };
+        Some((place, old.row.text()))
     }
 
     /// Finds late days that the platform has reported, and that another kind of export lacks.
@@ -107,10 +110,16 @@ impl<'a> Plan<'a> {
     }
 }
 
-fn describe(place: &Place<'_>, lost: &str) -> String {
+fn describe(place: &Place, lost: &str) -> String {
     match place {
         Place::Column(title) => format!(
             "the roster lacks the `{title}` that the earlier one had: {lost}; copy that column into the new export. To drop days, type 0, or leave the whole column empty"
+        ),
+        Place::Groups => format!(
+            "the roster lacks the column `group` that the earlier one had: {lost}; copy that column into the new export. To drop the groups, leave the column empty"
+        ),
+        Place::Scale(table, [then, now]) => format!(
+            "the column's maximum is now {now}, but rows of {table} were written for {then}: {lost}; convert their points, or edit their reason if the points still hold. Then pass the table to --add"
         ),
         Place::Table(kind, table) => {
             let next = match kind {

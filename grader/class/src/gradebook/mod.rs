@@ -16,7 +16,7 @@
 //! [`deadline`] compares the sources of late days, and [`additions`] checks the tables of points.
 //!
 //! Two rules connect a run with the earlier ones. A decision holds only for the [`situation`] that
-//! the instructor saw ([`history`]). And nothing typed vanishes ([`losses`]), or is ignored
+//! the instructor saw ([`history`]). And nothing [`typed`] vanishes ([`losses`]), or is ignored
 //! ([`origins`]). For both, [`turnover`] follows students into a new export, and each student stays
 //! in one of the [`shards`].
 
@@ -34,6 +34,7 @@ mod shards;
 mod show;
 mod situation;
 mod turnover;
+mod typed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -57,6 +58,7 @@ use crate::roster::{Roster, columns};
 use history::History;
 use manual::{Directory, Kind, Manual, Table};
 use origins::Origin;
+use typed::Typed;
 
 /// The name of the saved decisions in a report folder.
 const FILE: &str = "gradebook.json";
@@ -139,6 +141,9 @@ pub(crate) struct Gradebook {
     turns: BTreeMap<String, u64>,
     /// The students of overrides who have left the roster, as the table names them.
     departed: BTreeSet<String>,
+    /// What was last typed for the students that the present roster lacks, by id.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    unlisted: BTreeMap<String, Typed>,
     /// True if an earlier roster had the column `late days`, and the present one lacks it. Canvas's
     /// mark for late work then still needs a decision.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -209,7 +214,7 @@ impl Gradebook {
             book.rules.tables = manual::separate_exams(&mut book.rules.additions);
         }
         let folder = out.canonicalize().with_context(failed)?;
-        book.origins.iter_mut().for_each(|origin| origin.enter(&folder));
+        book.all_origins().for_each(|origin| origin.enter(&folder));
         // Earlier releases saved neither turns nor situations.
         book.deal_turns();
         book.adopt_situations(out);
@@ -237,7 +242,7 @@ impl Gradebook {
         let folder = fs::create_dir_all(out).and_then(|()| out.canonicalize());
         let folder = folder.with_context(|| format!("{} cannot be written", out.display()))?;
         let mut book = self.clone();
-        book.origins.iter_mut().for_each(|origin| origin.leave(&folder));
+        book.all_origins().for_each(|origin| origin.leave(&folder));
         record::write(&out.join(FILE), record::json(&book))
     }
 

@@ -13,6 +13,7 @@ use grader::model::given::some;
 use serde::{Deserialize, Serialize};
 
 use super::manual::{self, Kind, Manual};
+use super::typed::TypedRow;
 use super::{Gradebook, Options};
 
 /// The file of a saved table.
@@ -72,17 +73,26 @@ impl Gradebook {
         self.origins.sort_by_key(|origin| origin.kind);
     }
 
-    /// Returns true if this command names the file of a table in the `earlier` run.
-    pub(super) fn passes_again(&self, earlier: &Gradebook, kind: Kind, table: &str) -> bool {
-        let mut passed = self.origins.iter().filter(|new| new.is_passed && new.kind == kind);
-        match earlier.origins.iter().find(|old| old.kind == kind && old.table == table) {
-            Some(old) => passed.any(|new| new.path == old.path),
+    /// Returns the file of a saved table.
+    pub(super) fn origin(&self, kind: Kind, table: &str) -> Option<&Origin> {
+        self.origins.iter().find(|origin| origin.kind == kind && origin.table == table)
+    }
+
+    /// Returns the files of the saved tables, and those with rows of unlisted students.
+    pub(super) fn all_origins(&mut self) -> impl Iterator<Item = &mut Origin> {
+        let rows = self.unlisted.values_mut().flat_map(|typed| &mut typed.rows);
+        rows.filter_map(|row| row.origin.as_mut()).chain(&mut self.origins)
+    }
+
+    /// Returns true if this command may drop a row: it names the row's file, or only empty tables.
+    pub(super) fn may_drop(&self, old: &TypedRow) -> bool {
+        let is_its_file = |new: &Origin| match &old.origin {
+            Some(origin) => new.path == origin.path,
             // Earlier releases saved only the name. The tables of all exams have the same one.
-            None => {
-                let is_exam = earlier.rules.tables.iter().any(|t| t.is_exam && t.name == table);
-                !is_exam && passed.any(|new| new.path.ends_with(table))
-            }
-        }
+            None => !old.is_exam && new.path.ends_with(&old.row.table),
+        };
+        let mut passed = self.origins.iter().filter(|new| new.is_passed && new.kind == old.kind);
+        passed.any(|new| self.rules.rows(old.kind).is_empty() || is_its_file(new))
     }
 
     /// Returns a reason to stop for each file that this command does not name, and that has other

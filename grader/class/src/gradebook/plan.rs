@@ -38,6 +38,8 @@ pub(super) struct Row<'a> {
     pub set: Option<(&'a Manual, f64)>,
     /// The student's row in the table of overrides: the one with a [`Word`], if there are two.
     pub decision: Option<&'a Manual>,
+    /// True if one of these rows is for a group of several students.
+    pub is_shared: bool,
     /// The mark that the export already has.
     pub mark: Option<String>,
     pub added: Vec<&'a Manual>,
@@ -169,6 +171,7 @@ impl<'a> Plan<'a> {
                 is_excused: false,
                 set: None,
                 decision: None,
+                is_shared: false,
                 mark: None,
                 added: vec![],
                 doubts,
@@ -203,7 +206,10 @@ impl<'a> Plan<'a> {
         for set in &book.rules.overrides {
             let Manual { student, table, .. } = set;
             match directory.of(set) {
-                Ok(team) => overrides.extend(team.iter().map(|entry| (entry.id.as_str(), set))),
+                Ok(team) => {
+                    let is_shared = team.len() > 1;
+                    overrides.extend(team.iter().map(|entry| (entry.id.as_str(), set, is_shared)));
+                }
                 Err(_)
                     if book.departed.contains(student) && directory.candidates(set).is_empty() =>
                 {
@@ -216,9 +222,10 @@ impl<'a> Plan<'a> {
                 )),
             }
         }
-        for (id, set) in overrides {
+        for (id, set, is_shared) in overrides {
             let (points, doubt) = self.course_points(set);
             let Some(row) = self.rows.get_mut(id) else { continue };
+            row.is_shared |= is_shared;
             // Points and a word may come together, so that an unusual override can be accepted.
             let has_word = row.decision.is_some_and(|known| known.word.is_some());
             let is_second = if set.word.is_some() { has_word } else { row.set.is_some() };

@@ -36,6 +36,8 @@ pub(crate) struct Final {
     pub adjustments: Vec<String>,
     /// The number for the roster's column, unless a person must decide first.
     cell: Option<f64>,
+    /// The same number, also while it waits for a review.
+    total: Option<f64>,
     /// The row for `--override` that would end the review, unless its reasons name another step.
     advice: Option<String>,
     /// The past of the student's cell, including this report.
@@ -88,6 +90,10 @@ impl Plan<'_> {
         // The reason for the review of a decision says how to end it.
         let needs_advice = !is_decided || changes.is_empty();
         private.extend(changes);
+        if !needs_advice && !regrade::is_outdated(record) {
+            // The outdated decision has turned these into notes, but the next one must know them.
+            private.extend(record.flags.clone());
+        }
         private.extend(row.into_iter().flat_map(|row| row.doubts.clone()));
         score.notes.splice(..0, adjustments.clone());
         let mut public = self.for_students(&score);
@@ -105,6 +111,7 @@ impl Plan<'_> {
             public.flags.push("the instructor checks this result before it counts".into());
         }
         score.flags.extend(private);
+        let total = numbers.map(|numbers| numbers.total);
         let numbers = numbers.filter(|_| row.is_some_and(|row| !row.is_kept()));
         let cell = numbers.filter(|_| !score.needs_a_person()).map(|numbers| numbers.total);
         let advice = match numbers.map(Numbers::proposal) {
@@ -113,7 +120,7 @@ impl Plan<'_> {
             Some(number) => Some(format!("If the score is right, write `accept {number:.2}`")),
             None => Some("To decide by hand, write a score such as 0, or `keep`,".into()),
         };
-        Final { score, public, adjustments, cell, advice, history }
+        Final { score, public, adjustments, cell, total, advice, history }
     }
 
     /// Returns a student's history with this record, and the reasons why a decision no longer fits.
@@ -291,8 +298,12 @@ impl Plan<'_> {
                 target.title
             ));
         }
-        let joined = |result: &Final| Some(result.adjustments.join("; ")).filter(|a| !a.is_empty());
-        say(&regrade::log_changes(out, &scores, &Vec::from_iter(finals.iter().map(joined)))?);
+        let basis = |result: &Final| regrade::Basis {
+            adjustment: Some(result.adjustments.join("; ")).filter(|all| !all.is_empty()),
+            out_of: self.out_of(),
+            total: result.total,
+        };
+        say(&regrade::log_changes(out, &scores, &Vec::from_iter(finals.iter().map(basis)))?);
         for Final { score, advice, .. } in finals.iter().filter(|f| f.score.needs_a_person()) {
             say(&format!("review: {}: {}\n", score.id, printable(&score.reasons().join("; "))));
             if let Some(advice) = advice.as_ref().filter(|_| self.target.is_some()) {

@@ -44,6 +44,7 @@ impl Gradebook {
     pub fn absorb(&mut self, other: Gradebook) -> bool {
         self.table_names.extend(other.table_names);
         self.departed.extend(other.departed);
+        self.unlisted.extend(other.unlisted);
         self.had_late_days |= other.had_late_days;
         self.history.extend(other.history);
         self.entries.extend(other.entries);

@@ -21,6 +21,8 @@ pub(super) struct Situation {
     pub group: String,
     /// The tests' points less the late days, in the column's points, if the work is graded.
     pub number: Option<f64>,
+    /// The same with all points by hand. Reports before 0.1.21 did not save it.
+    pub total: Option<f64>,
     pub typed_days: Option<f64>,
     /// The mark in the export, [made plain](plain).
     pub mark: Option<String>,
@@ -40,6 +42,11 @@ pub(super) struct Work {
 impl Work {
     pub fn is_same(&self, other: &Work) -> bool {
         self.sources == other.sources && (self.sources.is_some() || self.upload == other.upload)
+    }
+
+    /// Works like [`Work::is_same`] for graded work, but goes by the name across versions.
+    pub fn may_be(&self, other: &Work) -> bool {
+        self.is_same(other) || self.becomes(other)
     }
 
     /// Returns true if the `next` report has this work under another hash. Only the name can tell
@@ -83,6 +90,7 @@ impl Plan<'_> {
             doubts: row.entry.flags.clone(),
             group,
             number: is_graded.then(|| sum::round(number)),
+            total: None,
             typed_days: row.typed_days,
             mark: row.mark.as_deref().map(plain),
         }

@@ -39,6 +39,34 @@ impl Gradebook {
             }
         }
         self.departed.extend(departed);
+
+        // The export may be that of one section, so the other students may come back.
+        // What was typed does not depend on the worth of the stages.
+        if let Ok(plan) = earlier.plan(0) {
+            let students = plan.all_typed().filter(|typed| typed.entry.row.is_some());
+            let gone =
+                students.filter(|typed| self.successor(&now, earlier, &typed.entry).is_none());
+            self.unlisted = gone.map(|typed| (typed.entry.id.clone(), typed)).collect();
+        }
         Ok(())
+    }
+
+    /// Returns the present entry of the student who had the entry `before`, in the `earlier` run or
+    /// before it.
+    pub(super) fn successor<'a>(
+        &'a self,
+        directory: &Directory<'a, '_>,
+        earlier: &Gradebook,
+        before: &Entry,
+    ) -> Option<&'a Entry> {
+        // A new surname or another kind of export gives a student a new id.
+        let namesake = || {
+            let teams = [directory.fits(&before.id), directory.fits(&before.upload)].concat();
+            let is_known = |id: &str| earlier.lists(id) || earlier.unlisted.contains_key(id);
+            teams.concat().into_iter().find(|entry| !is_known(&entry.id))
+        };
+        let now = self.entries.iter().find(|entry| entry.id == before.id).or_else(namesake)?;
+        // A student who has left the roster gets no number, even if the file has stayed.
+        (now.row.is_some() || before.row.is_none()).then_some(now)
     }
 }

@@ -226,6 +226,11 @@ impl Roster {
         self.sheet.column(LATE).is_some()
     }
 
+    /// Returns true if the roster has a column for groups, even an empty one.
+    pub fn has_groups(&self) -> bool {
+        self.sheet.column(GROUP).is_some()
+    }
+
     /// Returns true if the instructor keeps a column for extensions.
     pub fn has_extensions(&self) -> bool {
         self.sheet.column(EXTENSION).is_some()

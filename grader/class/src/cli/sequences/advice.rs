@@ -97,7 +97,8 @@ fn ways_on(stop: &str) -> Vec<Vec<Step>> {
     let ways = vec![
         ("pass it again", vec![Step::Pass(table)]),
         ("rename the file", vec![Step::Rename(table)]),
-        ("copy those rows", vec![Step::CopyRows(table)]),
+        ("copy those rows", vec![Step::CopyRows(table), Step::Pass(table)]),
+        ("convert their points", vec![Step::Convert, Step::Pass(table)]),
         ("copy that column", vec![Step::Export(None)]),
         ("without --no-grading", vec![GRADE]),
     ];

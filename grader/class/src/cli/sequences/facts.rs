@@ -123,6 +123,7 @@ pub enum Omission {
     Columns,
     BosDays,
     BosExtension,
+    Groups,
 }
 
 /// Everything outside the instructor's tables.
@@ -133,6 +134,10 @@ pub struct Class {
     pub works: [Option<Work>; 7],
     pub omission: Option<Omission>,
     pub edition: Edition,
+    /// The column's maximum, in whole points.
+    pub maximum: u32,
+    /// The student whom the export and the download lack, because they are those of another section.
+    pub unlisted: Option<usize>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -156,7 +161,14 @@ impl Facts {
         (students[BO].typed_days, students[BO].extension) = (Some(2), Some(1));
         let mut works = [Full, Partial, Partial, Partial, Partial, Broken, Broken].map(Some);
         works[CY] = None;
-        let class = Class { students, works, omission: None, edition: Edition::default() };
+        let class = Class {
+            students,
+            works,
+            omission: None,
+            edition: Edition::default(),
+            maximum: 100,
+            unlisted: None,
+        };
         let paths = ["overrides.csv", "penalties.csv"].map(String::from);
         let disk = paths.iter().map(|path| (path.clone(), Rows::new())).collect();
         Facts { class, disk, paths, passes: [false; 2] }
@@ -170,7 +182,7 @@ impl Facts {
     /// which a submission names its starter.
     pub fn files(&self, record: &Files) -> Files {
         let mut files = Files::from([("export.csv".into(), self.class.export().into())]);
-        for submission in (0..NAMES.len()).filter_map(|at| self.class.submission(at)) {
+        for submission in self.class.listed().filter_map(|at| self.class.submission(at)) {
             let (Submission { author, work }, folder) = (submission, submission.folder());
             let source = format!("// {work:?}\n// By {author}.\n");
             files.insert(format!("{folder}/kv/src/lib.rs"), source.into());
@@ -184,6 +196,12 @@ impl Facts {
 }
 
 impl Class {
+    /// Returns the positions of the students in the export.
+    pub fn listed(&self) -> impl Iterator<Item = usize> + use<> {
+        let unlisted = self.unlisted;
+        (0..NAMES.len()).filter(move |at| Some(*at) != unlisted)
+    }
+
     pub fn submission(&self, student: usize) -> Option<Submission> {
         let author = self.students[student].author;
         self.works[author].map(|work| Submission { author, work })
@@ -192,9 +210,11 @@ impl Class {
     fn export(&self) -> String {
         let has_columns = self.omission != Some(Omission::Columns);
         let typed = if has_columns { ",late days,extension" } else { "" };
-        let mut export =
-            format!("Student,ID,SIS Login ID,group,P (7){typed}\nPoints Possible,,,,100\n");
-        for (at, student) in self.students.iter().enumerate() {
+        let group = if self.omission == Some(Omission::Groups) { "Section" } else { "group" };
+        let mut export = format!("Student,ID,SIS Login ID,{group},P (7){typed}\n");
+        writeln!(export, "Points Possible,,,,{}", self.maximum).unwrap();
+        for at in self.listed() {
+            let student = &self.students[at];
             let team = TEAMS.get(student.author).unwrap_or(&"");
             let mark = student.mark.map(|mark| decimal(mark.number())).unwrap_or_default();
             write!(export, ",1{at},{},{team},{mark}", NAMES[at]).unwrap();
@@ -215,7 +235,7 @@ impl Class {
 
 fn line((student, row): (&usize, &Row)) -> String {
     let points = match row.points {
-        Points::Score(number) => format!("{} of 100", decimal(number)),
+        Points::Score(number) => format!("{} of {OUT_OF}", decimal(number)),
         Points::Accept(number) => format!("accept {}", decimal(number)),
         Points::Keep => "keep".into(),
         Points::Penalty(number) => format!("-{}", decimal(number)),

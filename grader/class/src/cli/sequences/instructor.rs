@@ -16,6 +16,10 @@ use super::program::{Program, Ran};
 pub enum Step {
     /// The student hands in the next attempt. The typed days stay.
     HandIn(usize),
+    /// She puts a full solution, which the student has mailed, into the download.
+    Mail(usize),
+    /// A new download has the student's first attempt again.
+    Download(usize),
     Withdraw(usize),
     SwapTeams,
     /// Types the days of the student's newest work.
@@ -29,6 +33,13 @@ pub enum Step {
     ClearMark(usize),
     DropTest,
     RaiseVersion,
+    RaiseMaximum,
+    /// Changes the points of all penalties.
+    Convert,
+    /// An assistant takes over, whose export and tables lack this student.
+    BeginSection(usize),
+    /// The export has the whole class again. The assistant's tables stay.
+    EndSection,
     /// Edits the student's row in a table. Only [`Step::Pass`] names the file in a command.
     Write(usize, Points),
     /// Writes `accept` with the number of the last report.
@@ -112,7 +123,9 @@ impl<'a> Instructor<'a> {
                     Some(Work::BrokenAgain) => Work::Full,
                 });
             }
-            Step::Withdraw(ADA | AL) => {}
+            Step::Withdraw(ADA | AL) | Step::Mail(ADA | AL) | Step::Download(ADA | AL) => {}
+            Step::Mail(at) => class.works[at] = Some(Work::Full),
+            Step::Download(at) => class.works[at] = Facts::new().class.works[at],
             Step::Withdraw(at) => class.works[at] = None,
             Step::SwapTeams => {
                 [ADA, AL].into_iter().for_each(|at| class.students[at].author ^= 1);
@@ -132,6 +145,23 @@ impl<'a> Instructor<'a> {
             Step::ClearMark(at) => class.students[at].mark = None,
             Step::DropTest => class.edition.has_dropped_test = true,
             Step::RaiseVersion => class.edition.is_raised = true,
+            Step::RaiseMaximum => class.maximum += 100,
+            Step::Convert => {
+                for row in facts.rows(Table::Penalties).values_mut() {
+                    row.points = Points::Penalty(600 + steps);
+                }
+            }
+            Step::BeginSection(at) => {
+                class.unlisted = Some(at);
+                for table in Table::ALL {
+                    let mut rows = facts.rows(table).clone();
+                    rows.remove(&at);
+                    facts.paths[table as usize].insert_str(0, &format!("section-{steps}/"));
+                    *facts.rows(table) = rows;
+                }
+                facts.passes = [true; 2];
+            }
+            Step::EndSection => class.unlisted = None,
             Step::Write(at, points) => write(facts, at, points),
             Step::Accept(at) => write(facts, at, Points::Accept(self.model.shown_number(at))),
             Step::Reword(at) => {
@@ -149,7 +179,7 @@ impl<'a> Instructor<'a> {
                 (*facts.rows(table), facts.passes[table as usize]) = (rows, true);
             }
             Step::CopyRows(table) => {
-                for (at, row) in self.model.rows(table) {
+                for (at, row) in self.model.typed_rows(table) {
                     facts.rows(table).entry(at).or_insert(row);
                 }
             }
@@ -232,9 +262,9 @@ impl<'a> Instructor<'a> {
     /// Checks each cell, the list of reviews and the exit code.
     fn compare(&mut self, ran: &Ran, expected: [Expected; NAMES.len()]) -> Result<(), Fault> {
         let upload = tree::text(&ran.out, "roster.csv").unwrap().replace('"', "");
-        assert_eq!(upload.lines().count(), 2 + NAMES.len(), "{upload}");
+        assert_eq!(upload.lines().count(), 2 + self.facts.class.listed().count(), "{upload}");
         let mut faults = Vec::new();
-        for (at, row) in upload.lines().skip(2).enumerate() {
+        for (at, row) in self.facts.class.listed().zip(upload.lines().skip(2)) {
             let (name, cell) = (NAMES[at], row.rsplit(',').next().unwrap());
             let review = ran.said.lines().find(|l| l.starts_with(&format!("review: {name}:")));
             let is_listed = review.is_some();

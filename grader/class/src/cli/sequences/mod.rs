@@ -11,14 +11,15 @@
 //!
 //! The [`program`] is the real one, from its command line to its files. Only the builds and the
 //! tests of submissions are replaced. Each command runs in a new place, so every step also moves
-//! the assignment's folder. [`guards`], [`shards`] and [`releases`] test single cases that the
-//! model has no facts for.
+//! the assignment's folder. [`guards`], [`messages`], [`shards`] and [`releases`] test single cases
+//! that the model has no facts for.
 
 mod advice;
 mod facts;
 mod folder;
 mod guards;
 mod instructor;
+mod messages;
 mod model;
 mod program;
 mod releases;
@@ -60,6 +61,8 @@ fn events(students: &[usize]) -> Vec<Vec<Step>> {
     vec![
         each(Step::HandIn),
         [each(Step::HandIn), each(Step::TypeDays)].concat(),
+        each(Step::Mail),
+        each(Step::Download),
         each(Step::Withdraw),
         vec![Step::SwapTeams],
         vec![Step::Import],
@@ -79,11 +82,14 @@ fn events(students: &[usize]) -> Vec<Vec<Step>> {
 
 /// Returns the events in which a file or a typed cell goes astray.
 fn mishaps() -> Vec<Vec<Step>> {
-    let omissions = [Omission::Columns, Omission::BosDays, Omission::BosExtension];
+    let omissions =
+        [Omission::Columns, Omission::BosDays, Omission::BosExtension, Omission::Groups];
     let mut mishaps = omissions.map(|omission| vec![Step::Export(Some(omission))]).to_vec();
     mishaps.push(Table::ALL.map(Step::Rename).into());
     mishaps.push([Table::ALL.map(Step::Rename), PASS].concat());
     mishaps.extend(Table::ALL.map(|table| vec![Step::PassAnother(table, DI)]));
+    mishaps.push(vec![Step::RaiseMaximum]);
+    mishaps.push(vec![Step::BeginSection(DI), GRADE, Step::EndSection]);
     mishaps
 }
 

@@ -38,7 +38,14 @@ struct Situation {
     submission: Option<Submission>,
     /// The points of the tests less the late days, if the submission is graded.
     earned: Option<u32>,
+    penalty: u32,
     mark: Option<Mark>,
+}
+
+impl Situation {
+    fn total(self) -> Option<u32> {
+        self.earned.map(|earned| earned.saturating_sub(self.penalty))
+    }
 }
 
 /// The instructor's memory of a student.
@@ -57,6 +64,12 @@ struct Memory {
     replaced: Option<Mark>,
     /// True if something has changed since the last number, so that a review would be no surprise.
     may_ask: bool,
+    /// The submissions whose scores have counted, with those scores. The newest is the last.
+    scores: Vec<(Submission, u32)>,
+    /// The student's row in each [`Table`] at the last report that had the student, with its path.
+    typed: [Option<(String, Row)>; 2],
+    /// The column's maximum in that report.
+    maximum: u32,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -75,16 +88,28 @@ impl Model {
         causes.extend(facts.class.omission.map(|omission| match omission {
             Omission::Columns | Omission::BosDays => "`late days`".to_owned(),
             Omission::BosExtension => "`extension`".to_owned(),
+            Omission::Groups => "`group`".to_owned(),
         }));
         for at in Table::ALL.map(|table| table as usize) {
             let Some((path, rows)) = &self.passed[at] else { continue };
-            let present = &facts.disk[&facts.paths[at]];
-            let is_edited = facts.disk.get(path).is_some_and(|now| now != rows);
-            let lacks_a_row = rows.keys().any(|student| !present.contains_key(student));
-            let is_other_file = facts.paths[at] != *path && !present.is_empty();
-            let is_lost = if facts.passes[at] { is_other_file && lacks_a_row } else { is_edited };
-            if is_lost {
-                causes.extend(path.rsplit('/').next().map(String::from));
+            let file_name = |path: &str| path.rsplit('/').next().map(String::from);
+            let is_passed = facts.passes[at];
+            if !is_passed && facts.disk.get(path).is_some_and(|now| now != rows) {
+                causes.extend(file_name(path));
+            }
+            let present = if is_passed { &facts.disk[&facts.paths[at]] } else { rows };
+            for student in facts.class.listed() {
+                let memory = &self.students[student];
+                let Some((path, row)) = &memory.typed[at] else { continue };
+                let is_on_purpose = is_passed && (facts.paths[at] == *path || present.is_empty());
+                if !present.contains_key(&student) && !is_on_purpose {
+                    causes.extend(file_name(path));
+                }
+                let is_old_penalty =
+                    matches!(row.points, Points::Penalty(_)) && present.get(&student) == Some(row);
+                if is_old_penalty && memory.maximum != facts.class.maximum {
+                    causes.push(format!("maximum is now {}", facts.class.maximum));
+                }
             }
         }
         let is_newly_dropped =
@@ -105,8 +130,14 @@ impl Model {
     }
 
     /// Returns the rows that were last passed.
-    pub fn rows(&self, table: Table) -> Rows {
+    fn rows(&self, table: Table) -> Rows {
         self.passed[table as usize].clone().map(|(_, rows)| rows).unwrap_or_default()
+    }
+
+    /// Returns the row that each student had in the last report with that student.
+    pub fn typed_rows(&self, table: Table) -> Rows {
+        let row = |at: usize| Some((at, self.students[at].typed[table as usize].as_ref()?.1));
+        (0..NAMES.len()).filter_map(row).collect()
     }
 
     /// Returns the number that the last report proposed for a student.
@@ -130,7 +161,7 @@ impl Model {
         memory.may_ask = false;
         let mark = memory.shown.and_then(|shown| shown.mark);
         match (expected, &mut memory.decision) {
-            (Expected::Kept, Some((_, saw))) => saw.mark = mark,
+            (Expected::Kept, Some((_, saw))) => *saw = memory.shown.unwrap_or(*saw),
             _ => memory.replaced = mark,
         }
     }
@@ -145,16 +176,29 @@ impl Model {
         let [overrides, penalties] = Table::ALL.map(|table| self.rows(table));
         std::array::from_fn(|at| {
             let memory = &mut self.students[at];
+            if facts.class.unlisted == Some(at) {
+                return Expected::Kept;
+            }
+            memory.maximum = facts.class.maximum;
+            memory.typed = self.passed.each_ref().map(|passed| {
+                let (path, rows) = passed.as_ref()?;
+                Some((path.clone(), *rows.get(&at)?))
+            });
             if run == Run::Grade || run == Run::Only(at) {
                 memory.graded = facts.class.submission(at);
             }
-            let now = situation(&facts.class, at, memory.graded);
+            let mut now = situation(&facts.class, at, memory.graded);
+            if let Some(Points::Penalty(penalty)) = penalties.get(&at).map(|row| row.points) {
+                now.penalty = penalty;
+            }
             memory.read(now, overrides.get(&at).copied(), facts.class.students[at].typed_days);
-            match (memory.expect(now), penalties.get(&at).map(|row| row.points)) {
-                (Expected::Number(number), Some(Points::Penalty(penalty))) => {
-                    Expected::Number(number.saturating_sub(penalty))
-                }
-                (expected, _) => expected,
+            if memory.loses_better_work(now) {
+                return Expected::Review("earlier work is back, with a lower score");
+            }
+            memory.scores.extend(now.submission.zip(now.earned));
+            match memory.expect(now) {
+                Expected::Number(number) => Expected::Number(number.saturating_sub(now.penalty)),
+                expected => expected,
             }
         })
     }
@@ -175,7 +219,7 @@ fn situation(class: &Class, at: usize, graded: Option<Submission>) -> Situation 
         points * OUT_OF / 10 * (100 - 10 * days) / 100
     };
     let earned = submission.filter(|_| submission == graded).map(earns);
-    Situation { author: student.author, submission, earned, mark: student.mark }
+    Situation { author: student.author, submission, earned, penalty: 0, mark: student.mark }
 }
 
 impl Memory {
@@ -206,6 +250,13 @@ impl Memory {
         self.shown = Some(now);
     }
 
+    fn loses_better_work(&self, now: Situation) -> bool {
+        let Some((work, earned)) = now.submission.zip(now.earned) else { return false };
+        let is_known = self.scores.iter().any(|(known, _)| *known == work);
+        let was_better = |(last, score): &(Submission, u32)| *last != work && *score > earned;
+        self.decision.is_none() && is_known && self.scores.last().is_some_and(was_better)
+    }
+
     fn expect(&self, now: Situation) -> Expected {
         let points = self.decision.map(|(row, _)| row.points);
         let saw = self.decision.map(|(_, saw)| saw);
@@ -218,8 +269,11 @@ impl Memory {
         let saw_mark = saw.and_then(|saw| saw.mark);
         if points == Some(Points::Keep) {
             let has_vanished = saw_mark.is_some() && now.mark.is_none();
+            let has_risen = now.total() > saw.and_then(Situation::total);
             return if has_vanished {
                 Expected::Review("the mark is gone")
+            } else if has_risen && now.mark.is_some_and(|mark| now.total() > Some(mark.number())) {
+                Expected::Review("the tests now give more than the mark")
             } else {
                 Expected::Kept
             };
