@@ -8,9 +8,10 @@ use grader::class;
 use grader::cli::author::{Check, Handout, Similar, Sweep, Tool, Viva, Zoo};
 use grader::cli::{App, say, success};
 use grader::grading::grade::Options;
+use grader::model::base::BASE;
 use grader::model::course::Course;
+use grader::model::tree;
 use grader::model::workspace::Workspace;
-use grader::model::{track, tree};
 use grader::student::list::{self, count};
 
 use super::start;
@@ -244,8 +245,15 @@ fn similar(args: Similar, app: &App) -> Result<ExitCode> {
             })
         });
     let _ = std::fs::remove_dir_all(&scratch);
-    let (found, takers) = found?;
-    for (checkpoint, names) in takers {
+    let (found, remarks) = found?;
+    if !remarks.unmerged.is_empty() {
+        say(&format!(
+            "warning: {} cannot be brought to this release, because {BASE} is missing or a merge fails: {}. If such work is of an older release, that release's given code may match.\n\n",
+            count(remarks.unmerged.len(), "submission"),
+            remarks.unmerged.join("; ")
+        ));
+    }
+    for (checkpoint, names) in remarks.takers {
         say(&format!(
             "The code of checkpoint {checkpoint} is left out for: {}\n\n",
             names.join("; ")
@@ -265,10 +273,7 @@ fn similar(args: Similar, app: &App) -> Result<ExitCode> {
 
 fn viva(args: Viva, app: &App) -> Result<ExitCode> {
     let folder = app.here.join(&args.submission);
-    let workspace = match similar::handed::is_on_track(&app.workspace, &folder) {
-        true => track::reference(&app.workspace)?,
-        false => app.workspace.clone(),
-    };
+    let workspace = app.workspace_for(&folder)?;
     let course = workspace.course()?;
     let options = Options { stages: args.stages, ..Options::default() };
     let progress = app.progress();

@@ -29,11 +29,11 @@ use aho_corasick::{AhoCorasick, PatternID};
 use anyhow::{Context, Result, bail};
 use grader::generate::cut::Cut;
 use grader::generate::markers;
+use grader::generate::packages::show_guides;
 use grader::grading::cargo_build;
 use grader::model::base::{BASE, Base};
 use grader::model::course::{Course, Stage};
 use grader::model::dependencies;
-use grader::model::guides;
 use grader::model::manifest;
 use grader::model::private_tests;
 use grader::model::track;
@@ -47,9 +47,6 @@ use crate::zoo;
 pub use grader::cli::author::Assistant;
 pub use grader::generate::packages::{ALLOW, cut_package};
 pub use grader::model::tree::{leave_out_authors_parts, refuse_occupied};
-
-/// The stages whose guides every starter shows.
-const GUIDED: [&str; 3] = ["0", "1", "2AA"];
 
 /// The folders of the book's English and Chinese pages. Each has a table of contents.
 const BOOKS: [&str; 2] = ["docs/src", "docs/src/zh"];
@@ -203,13 +200,7 @@ fn make(workspace: &Workspace, course: &Course, scope: &Scope, guided: bool) -> 
             "no source has a `BEGIN SOLUTION` marker, so there is nothing to cut. This workspace is a starter; make starters from the reference."
         );
     }
-    for stage in course.stages.iter().filter(|s| guided || GUIDED.contains(&s.id.as_str())) {
-        for guide in guides::read(workspace, stage)? {
-            if let Some(hole) = stage.holes.iter().find(|h| h.id == guide.hole && is_cut(&h.id)) {
-                guide.show_in(hole, &mut files)?;
-            }
-        }
-    }
+    show_guides(workspace, course, &mut files, guided, &is_cut)?;
     leave_out_ungraded_projects(&mut files, folders.values().map(String::as_str))?;
     leave_out_unused_dependencies(&mut files)?;
     let course = keep_stages(&mut files, course, scope)?;

@@ -233,11 +233,8 @@ impl Workshop {
         };
         self.optimizes = self.has_long_tests(stages);
         let mut command = cargo_build::command(&self.workspace.root);
-        if self.workspace.shared_target.is_some() {
-            self.workspace.build_folders().set(&mut command);
-        }
         profile::apply(&self.judge_profile(), &mut command);
-        let built = cargo_build::build_with(command, &wanted, false, None, progress)?;
+        let built = cargo_build::build_from(command, &self.workspace, &wanted, false, progress)?;
         for (_, judge) in &wanted.judges {
             let Some(program) = built.judge(judge) else {
                 bail!("the judge {judge} does not build:\n{}", built.errors_for(Path::new("")));

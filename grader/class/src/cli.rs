@@ -20,12 +20,13 @@ use author::similar::partners;
 use clap::{Args, Parser, Subcommand};
 use grader::grading::limits::Limits;
 use grader::grading::report::progress::Progress;
+use grader::model::base::BASE;
 use grader::model::workspace::Workspace;
 use grader::model::{given, tree};
 
 use crate::exam::Exam;
 use crate::gradebook::{self, Gradebook};
-use crate::intake::Intake;
+use crate::intake::{Accepted, Intake};
 use crate::record::Score;
 use crate::report::table;
 use crate::run::{self, Backend, Done, Plan, Running, Sandboxed};
@@ -430,7 +431,13 @@ fn unpack(
         .flat_map(|(intake, (_, entries))| entries.iter().map(move |entry| (intake, entry)))
     {
         let (sources, flags) = match intake.read(entry) {
-            Ok(accepted) => (accepted.sources, accepted.flags),
+            Ok(Accepted { mut sources, flags, is_merged, .. }) => {
+                // `similar` warns of work without a record.
+                if is_merged {
+                    sources.insert(BASE.into(), intake.short_record().json().into());
+                }
+                (sources, flags)
+            }
             Err(why) => (tree::Files::new(), vec![why]),
         };
         tree::sync(&out.join(&entry.id), &sources)?;

@@ -1,18 +1,17 @@
 //! Turns an entry of the class into complete sources, with remarks about each decision.
 //!
 //! Only the Rust files in the source folders, and the files there that they include, reach the
-//! compiler. A submission's record of its starter is untrusted, too: it only decides how the
-//! student's files are merged with our starter, which contains no solutions. And it can ask for a
-//! review, if a graded stage [came solved](grader::model::checkpoint).
+//! compiler. [`HandedIn`] decides their track, and merges them with today's starter. A submission
+//! needs review if a graded stage [came solved](grader::model::checkpoint).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result};
 use grader::model::base::{BASE, Base};
 use grader::model::checkpoint::{Solved, name_stages};
 use grader::model::course::{Course, Stage};
 use grader::model::given::{self, Given, some};
-use grader::model::releases::{self, Moves};
+use grader::model::handed_in::{HandedIn, Release};
 use grader::model::tree::{self, Files};
 use grader::model::workspace::{COURSE, Workspace};
 use grader::model::{holes, track};
@@ -30,7 +29,7 @@ pub(crate) const MISSING: &str = "missing: nothing was handed in under this name
 pub(crate) struct Intake {
     layout: Layout,
     given: Given,
-    moves: Moves,
+    release: Release,
     base: Base,
     /// The package, its source folder with a slash, and its files with graded holes.
     graded: Vec<(String, String, Vec<String>)>,
@@ -50,6 +49,8 @@ pub(crate) struct Accepted {
     pub flags: Vec<String>,
     /// The holes that came solved.
     pub solved: Solved,
+    /// True if a record has shown that the sources are of today's release now.
+    pub is_merged: bool,
 }
 
 impl Intake {
@@ -78,10 +79,11 @@ impl Intake {
         let required = stages.iter().filter(|stage| !stage.extra).chain(stages);
         let example = required.flat_map(|stage| &stage.holes).next().map(|hole| hole.file.clone());
         let layout = Layout::new(folders, sources.collect(), example.unwrap_or_default());
-        let (given, moves) = (Given::of(workspace, course), Moves::read(workspace)?);
+        let given = Given::of(workspace, course);
+        let release = Release::new(workspace, &base.course, layout.starter.clone())?;
         let earlier = earlier_files(workspace, course, stages, starter, &base)?;
         let scored = stages.iter().copied().filter(|stage| stage.points > 0).cloned().collect();
-        Ok(Intake { layout, given, moves, base, graded, earlier, scored })
+        Ok(Intake { layout, given, release, base, graded, earlier, scored })
     }
 
     /// Returns a reader for a command that gives no points, so that solved stages need no review.
@@ -89,8 +91,8 @@ impl Intake {
         Intake { scored: Vec::new(), ..self }
     }
 
-    /// Returns the files of an entry, and its record of its starter.
-    fn unpack(&self, entry: &Entry) -> Result<(Unpacked, Option<Base>), String> {
+    /// Returns the files of an entry.
+    fn unpack(&self, entry: &Entry) -> Result<Unpacked, String> {
         if entry.parts.is_empty() {
             return Err(MISSING.into());
         }
@@ -98,37 +100,41 @@ impl Intake {
         let read = std::panic::catch_unwind(|| unpack::read_parts(&entry.parts, &self.layout));
         let read =
             read.unwrap_or_else(|_| Err("it cannot be read; please hand in a new zip".into()));
-        let files = read.map_err(|why| printable(&why))?;
-        let record = files.others.get(BASE).map(|text| given::plain(text));
-        Ok((files, record.and_then(|text| serde_json::from_slice(&text).ok())))
+        read.map_err(|why| printable(&why))
     }
 
     /// Returns true if an entry is on the track "Raft from a blank file", or `None` if it does not
     /// show its track.
     pub fn is_on_track(&self, entry: &Entry) -> Option<bool> {
-        let (files, record) = self.unpack(entry).ok()?;
-        record.as_ref().map(is_on_track).or_else(|| track::is_in(&files.sources))
+        let files = self.unpack(entry).ok()?;
+        HandedIn::new(files.sources, &files.others).is_on_track
+    }
+
+    /// Returns a record for merged sources. It names today's release and this track, and has no text
+    /// to merge again.
+    pub fn short_record(&self) -> Base {
+        let mut others = self.base.others.clone();
+        others.retain(|path, _| path == track::FILE);
+        Base { course: self.base.course.clone(), sources: BTreeMap::new(), others }
     }
 
     /// Reads an entry. The error is the reason for a refusal.
     pub fn read(&self, entry: &Entry) -> Result<Accepted, String> {
-        let (Unpacked { sources, others, notes, flags }, record) = self.unpack(entry)?;
-        let solved = Solved::in_submission(&sources, record.as_ref());
-        let mut found = Accepted { sources, notes, flags, solved };
+        let Unpacked { sources, others, notes, flags } = self.unpack(entry)?;
+        let mut work = HandedIn::new(sources, &others);
+        let solved = Solved::in_submission(&work.sources, work.record.as_ref());
+        let merge = work.upgrade(&self.release);
+        let is_merged = work.record.is_some() && merge.doubts.is_empty();
+        let mut found = Accepted { sources: work.sources, notes, flags, solved, is_merged };
         if let stages @ [_, ..] = &found.solved.among(&self.scored)[..] {
             found.flags.push(format!(
                 "{} came solved, from a checkpoint, so the points for that code are the instructor's decision",
                 name_stages(stages)
             ));
         }
-        if record.as_ref().is_some_and(|record| is_on_track(record) != is_on_track(&self.base)) {
-            found.flags.push(
-                "this course lacks the track that it was written on, so its Raft was not graded"
-                    .into(),
-            );
-        }
-        self.upgrade(&mut found, record.as_ref(), &others);
-        let base = record.as_ref().unwrap_or(&self.base);
+        found.notes.extend(merge.note);
+        found.flags.extend(merge.doubts);
+        let base = work.record.as_ref().unwrap_or(&self.base);
         self.note_missing(&mut found, base);
         let starter = &self.layout.starter;
         found.flags.extend(self.given.changes(|path| {
@@ -141,43 +147,6 @@ impl Intake {
             *remark = printable(remark);
         }
         Ok(found)
-    }
-
-    /// Merges a submission that was written for another release.
-    fn upgrade(&self, found: &mut Accepted, record: Option<&Base>, others: &Files) {
-        let declared = || {
-            let mut lines = tree::text(others, COURSE).ok()?.lines();
-            Some(lines.find_map(|line| line.strip_prefix("version = "))?.trim_matches('"'))
-        };
-        let ours = &self.base.course;
-        let version = record.map(|record| record.course.as_str()).or_else(declared);
-        let Some(theirs) = version else { return };
-        // An instructor may also correct the starter without changing its version.
-        let conflicts = record.map(|old| {
-            let (sources, starter) = (&mut found.sources, &self.layout.starter);
-            let mut conflicts = given::upgrade(sources, old, starter);
-            let moved = self.moves.follow(sources, old, starter);
-            conflicts.extend(moved.into_iter().filter(|f| !f.is_merged).map(|file| file.from));
-            releases::keep_given_code(sources, old, starter, &|_| true);
-            conflicts
-        });
-        if theirs == ours && conflicts.as_ref().is_none_or(Vec::is_empty) {
-            return;
-        }
-        let origin = format!("it was written for course {theirs:.20}");
-        let next = "please run `cargo grade upgrade` and hand it in again";
-        match conflicts {
-            Some(conflicts) if conflicts.is_empty() => {
-                found.notes.push(format!("{origin}, and was merged with course {ours}"));
-            }
-            Some(conflicts) => found.flags.push(format!(
-                "{origin}, and {} cannot be merged with course {ours}; {next}",
-                some(&conflicts)
-            )),
-            None => found.flags.push(format!(
-                "{origin}, and cannot be merged with course {ours} without {BASE}; {next}"
-            )),
-        }
     }
 
     fn note_missing(&self, found: &mut Accepted, base: &Base) {
@@ -207,10 +176,6 @@ impl Intake {
             }
         }
     }
-}
-
-fn is_on_track(record: &Base) -> bool {
-    record.others.contains_key(track::FILE)
 }
 
 /// Returns the files with holes that `stages` need, but that are not graded with them.

@@ -6,6 +6,8 @@
 
 use anyhow::Result;
 use author::handout;
+use grader::generate::cut::Cut;
+use grader::generate::packages::cut_package;
 use grader::model::base::{BASE, Base};
 use grader::model::workspace::Workspace;
 use grader::model::{track, tree};
@@ -26,8 +28,7 @@ pub(crate) struct Tracks {
 impl Tracks {
     /// Finds the tracks that a course offers. `own_raft` makes the blank file the first.
     pub fn of(course: Workspace, own_raft: bool) -> Result<Self> {
-        let has_two =
-            !track::is_on(&course) && (own_raft || course.root.join(track::FILE).exists());
+        let has_two = track::is_offered(&course) || own_raft && !track::is_on(&course);
         let blank_file = has_two.then(|| track::reference(&course)).transpose()?;
         let mut references: Vec<Workspace> = [course].into_iter().chain(blank_file).collect();
         if own_raft {
@@ -61,9 +62,12 @@ pub(crate) fn intake(reference: &Workspace, stages: &[String]) -> Result<Intake>
     Intake::new(reference, &course, &course.select(stages)?, &starter)
 }
 
-/// Returns a reader that can only tell a submission's track. It needs no starter, which takes seconds.
+/// Returns a reader that can only tell a submission's track. It needs no whole starter, which takes
+/// seconds.
 fn recognizer(reference: &Workspace) -> Result<Intake> {
     let (course, mut files) = (reference.course()?, tree::read_course(&reference.root)?);
+    // A loose file of the student's own Raft shares only the blank file's lines with ours.
+    cut_package(&mut files, track::OWN_SOURCES.trim_end_matches("/src/"), Cut::Starter, &|_| true)?;
     let folders = reference.student_folders(&course)?.into_values().collect();
     files.insert(BASE.into(), Base::of(&course.version, &files, &folders).json().into());
     Intake::new(reference, &course, &[], &files)

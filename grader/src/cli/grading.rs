@@ -76,9 +76,13 @@ impl Grade {
         if self.isolate {
             return class::hand_over(app, &self.isolated());
         }
+        let ours = match &self.submission {
+            Some(folder) => app.workspace_for(folder)?,
+            None => app.workspace.clone(),
+        };
         if !self.stages.is_empty() {
             // A misspelled command arrives here as a stage.
-            app.workspace.course()?.select_or_suggest(&self.stages, &super::commands())?;
+            ours.course()?.select_or_suggest(&self.stages, &super::commands())?;
         }
         let repeat = Repeat::of(self.stages.is_empty() && self.json.is_none() && !self.verbose);
         let options = Options {
@@ -96,11 +100,11 @@ impl Grade {
             watch::watch(&app.workspace, &options, app.plain)?;
             return Ok(ExitCode::SUCCESS);
         }
-        let course = app.workspace.course()?;
+        let course = ours.course()?;
         let workspace = match &self.submission {
             Some(folder) => {
                 let (copy, notes) = app.during("copying the submission", || {
-                    submission::prepare(&app.workspace, &course, folder, "submission")
+                    submission::prepare(&ours, &course, folder, "submission")
                 })?;
                 for note in notes {
                     say(&format!("note: {note}\n"));
@@ -108,8 +112,8 @@ impl Grade {
                 copy
             }
             None => {
-                say(&crate::model::given::notes(&app.workspace, &course));
-                app.workspace.clone()
+                say(&crate::model::given::notes(&ours, &course));
+                ours
             }
         };
         let progress = app.progress();

@@ -16,7 +16,7 @@ mod pack;
 mod student;
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context, Result};
@@ -29,6 +29,7 @@ use crate::grading::report::Report;
 use crate::grading::report::paint::{self, Paint};
 use crate::grading::report::progress::Progress;
 use crate::grading::view;
+use crate::model::handed_in::HandedIn;
 use crate::model::workspace::Workspace;
 use crate::model::{language, track};
 use crate::student::upgrade;
@@ -298,6 +299,20 @@ impl App {
     /// Returns true if the starter is for this user's own work: `start`, and not `handout`.
     pub fn starts_course(&self) -> bool {
         self.starts
+    }
+
+    /// Returns the course on the track of the submission in a folder. `--own-raft` decides only for
+    /// a submission that does not show its track.
+    ///
+    /// # Errors
+    /// The submission cannot be read, or the track's reference cannot be written.
+    pub fn workspace_for(&self, submission: &Path) -> Result<Workspace> {
+        let folders = self.workspace.student_folders(&self.workspace.course()?)?;
+        match HandedIn::read(submission, folders.values())?.is_on_track {
+            Some(true) if track::is_offered(&self.workspace) => track::reference(&self.workspace),
+            Some(false) => Workspace::find(&self.home),
+            _ => Ok(self.workspace.clone()),
+        }
     }
 
     /// The colours for standard output.

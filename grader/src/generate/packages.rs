@@ -4,8 +4,14 @@ use anyhow::{Result, bail};
 
 use crate::generate::cut::{self, Cut};
 use crate::generate::markers;
-use crate::model::track;
+use crate::model::base::Base;
+use crate::model::course::Course;
 use crate::model::tree::{self, Files};
+use crate::model::workspace::Workspace;
+use crate::model::{guides, track};
+
+/// The stages whose guides every starter shows.
+const GUIDED: [&str; 3] = ["0", "1", "2AA"];
 
 /// Attributes for cut code, whose imports and helpers may be unused. `grade tidy` removes them.
 pub const ALLOW: &str = "#![allow(dead_code, unused_imports)] // until the holes are written";
@@ -62,6 +68,46 @@ pub fn cut_package(
         files.insert(format!("{source}hole.rs"), module.into());
     }
     Ok(blocks)
+}
+
+/// Adds the guides of the holes that are cut. Unless `is_guided`, only the first stages get theirs.
+///
+/// # Errors
+/// A guide cannot be read, or does not fit its hole.
+pub fn show_guides(
+    workspace: &Workspace,
+    course: &Course,
+    files: &mut Files,
+    is_guided: bool,
+    is_cut: &dyn Fn(&str) -> bool,
+) -> Result<()> {
+    for stage in course.stages.iter().filter(|s| is_guided || GUIDED.contains(&s.id.as_str())) {
+        for guide in guides::read(workspace, stage)? {
+            if let Some(hole) = stage.holes.iter().find(|h| h.id == guide.hole && is_cut(&h.id)) {
+                guide.show_in(hole, files)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns the sources of the student packages as a starter has them. A workspace that is a starter
+/// has them in its record.
+///
+/// # Errors
+/// A file cannot be read, or some markers are wrong.
+pub fn starter_sources(workspace: &Workspace, course: &Course) -> Result<Files> {
+    let record = Base::read(workspace).or_else(|_| {
+        let mut files = tree::read_course(&workspace.root)?;
+        let folders = workspace.student_folders(course)?;
+        let mut blocks = 0;
+        for folder in folders.values() {
+            blocks += cut_package(&mut files, folder, Cut::Starter, &|_| true)?;
+        }
+        show_guides(workspace, course, &mut files, false, &|_| blocks > 0)?;
+        anyhow::Ok(Base::of(&course.version, &files, &folders.into_values().collect()))
+    })?;
+    Ok(record.sources.into_iter().map(|(path, text)| (path, text.into())).collect())
 }
 
 /// Inserts lines after the crate's inner documentation and attributes, where its items begin.

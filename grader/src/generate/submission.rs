@@ -5,28 +5,27 @@
 //! this workspace: tests, suites, manifests, the lock file, build scripts, cargo's configuration
 //! and the grader. So changes that a student made to a test have no effect.
 //!
+//! Work of another release is [merged](crate::model::handed_in) with today's first.
 //! Missing files come from the starter. Otherwise a submission could leave out a file and
 //! compile the reference's solution instead. Links are not followed.
 //!
 //! This module uses no sandbox. `cargo grade class` does.
 
-use std::fs;
 use std::path::Path;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 
-use crate::generate::cut::Cut;
-use crate::generate::packages::cut_package;
-use crate::model::base::Base;
+use crate::generate::packages::starter_sources;
+use crate::model::base::BASE;
 use crate::model::checkpoint::{Solved, name_stages};
 use crate::model::course::Course;
 use crate::model::given::{self, Given};
-use crate::model::included;
+use crate::model::handed_in::{HandedIn, MAX_SOURCE_BYTES, Release};
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 
 /// The maximum size of a source file, in bytes.
-pub const LARGEST: u64 = 1 << 20;
+pub const LARGEST: u64 = MAX_SOURCE_BYTES;
 
 /// Creates the copy. Returns it, with notes for the reader.
 ///
@@ -45,61 +44,52 @@ pub fn prepare(
     );
     let mut files = tree::read_course(&workspace.root)?;
     tree::leave_out_authors_parts(&mut files)?;
-    let given = Given::of(workspace, course);
-    let base = Base::read(workspace).ok();
-    let (mut notes, mut found) = (Vec::new(), 0);
     let folders = workspace.student_folders(course)?;
+    let mut work = HandedIn::read(submission, folders.values())?;
+    if let Some((path, size)) = work.oversized.first() {
+        bail!("{path} of the submission has {size} bytes; the limit is {LARGEST}");
+    }
+    let solved = Solved::in_sources(&work.sources, work.record.as_ref());
+
+    let mut notes = Vec::new();
+    let mut present = Vec::new();
     for (package, folder) in &folders {
-        let source = format!("{folder}/src");
-        let theirs = tree::rust_files(submission, &source)?;
-        if theirs.is_empty() {
+        let source = format!("{folder}/src/");
+        if work.sources.keys().any(|path| path.starts_with(&source)) {
+            present.push(source);
+        } else {
             notes.push(format!(
-                "the submission has no {source}, so {package} is the course's version"
+                "the submission has no {folder}/src, so {package} is the course's version"
             ));
-            continue;
         }
-        found += 1;
-        let prefix = format!("{source}/");
-        let mut starter: Files;
-        (starter, files) = files.into_iter().partition(|(path, _)| tree::is_source(path, &prefix));
-        if let Some(base) = &base {
-            let original = base.sources.iter().filter(|(path, _)| path.starts_with(&prefix));
-            starter = original.map(|(path, text)| (path.clone(), text.clone().into())).collect();
-        } else if starter.keys().any(|path| !theirs.contains(path)) {
-            cut_package(&mut starter, folder, Cut::Starter, &|_| true)?;
-        }
-        for path in theirs {
-            let from = submission.join(&path);
-            let size = fs::metadata(&from).with_context(|| format!("cannot read {path}"))?.len();
-            if size > LARGEST {
-                bail!("{path} of the submission has {size} bytes; the limit is {LARGEST}");
-            }
-            let content = fs::read(&from).with_context(|| format!("cannot read {path}"))?;
-            for other in included::by(&path, &content) {
-                let from = submission.join(&other);
-                let fits =
-                    fs::symlink_metadata(&from).is_ok_and(|m| m.is_file() && m.len() <= LARGEST);
-                if fits && included::counts(&other, &source) {
-                    files.insert(other, fs::read(&from)?);
-                }
-            }
-            files.insert(path, content);
-        }
-        notes.extend(given.changes(|path| {
-            let versions = files.get(path).zip(starter.get(path));
-            versions.is_some_and(|(theirs, ours)| given::differ_in_code(theirs, ours))
-        }));
-        given.complete(&mut files, &starter);
     }
-    if found == 0 {
-        bail!(
-            "{} is not a submission: it has no source of any project crate\nName the folder that contains the project folders, such as `project1-standalone`.",
-            submission.display()
-        );
+    ensure!(
+        !present.is_empty(),
+        "{} is not a submission: it has no source of any project crate\nName the folder that contains the project folders, such as `project1-standalone`.",
+        submission.display()
+    );
+    let is_present = |path: &str| present.iter().any(|source| path.starts_with(source));
+
+    let mut starter: Files;
+    (starter, files) =
+        files.into_iter().partition(|(path, _)| is_present(path) && tree::is_source(path, ""));
+    // Cutting takes seconds, and complete sources without a record need only the fixed files.
+    let is_complete = starter.keys().all(|path| work.sources.contains_key(path));
+    if !is_complete || work.record.is_some() || files.contains_key(BASE) {
+        starter = starter_sources(workspace, course)?;
+        starter.retain(|path, _| is_present(path));
     }
-    if let stages @ [_, ..] =
-        &Solved::in_folder(submission, folders.values())?.among(&course.stages)[..]
-    {
+    let merge = work.upgrade(&Release::new(workspace, &course.version, starter.clone())?);
+    notes.extend(merge.note.into_iter().chain(merge.doubts));
+    files.extend(work.sources.into_iter().filter(|(path, _)| is_present(path)));
+
+    let given = Given::of(workspace, course);
+    notes.extend(given.changes(|path| {
+        let versions = files.get(path).zip(starter.get(path));
+        versions.is_some_and(|(theirs, ours)| given::differ_in_code(theirs, ours))
+    }));
+    given.complete(&mut files, &starter);
+    if let stages @ [_, ..] = &solved.among(&course.stages)[..] {
         notes.push(format!("{} came solved, so that code is the course's", name_stages(stages)));
     }
     // The simulator and the suites are this workspace's, so their builds are, too.

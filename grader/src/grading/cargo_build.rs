@@ -170,7 +170,20 @@ pub fn build(
     colours: bool,
     progress: &Progress,
 ) -> Result<Built> {
-    let mut command = command(&workspace.root);
+    build_from(command(&workspace.root), workspace, wanted, colours, progress)
+}
+
+/// Works like [`build`], with a [`command`] that has further settings.
+///
+/// # Errors
+/// As for [`build`].
+pub fn build_from(
+    mut command: Command,
+    workspace: &Workspace,
+    wanted: &Wanted,
+    colours: bool,
+    progress: &Progress,
+) -> Result<Built> {
     if workspace.shared_target.is_some() {
         workspace.build_folders().set(&mut command);
     }
@@ -180,6 +193,8 @@ pub fn build(
 
 /// Builds with the given command instead of cargo, for example one that runs in a sandbox. A build
 /// that takes longer than `backstop` is ended, with all its processes.
+///
+/// Unlike [`build`], this trusts cargo's times, so no other workspace may share the target folder.
 pub fn build_with(
     mut command: Command,
     wanted: &Wanted,

@@ -6,7 +6,7 @@
 //! a blank file. [`guides`] has the help for each hole, and [`guesses`] the likely holes of a
 //! failure. [`releases`] has what else an upgrade needs. [`markers`] finds the solutions in a file,
 //! and [`cut`] the code that they stand for. [`steps`] reads which step of a chapter has a hole.
-//! [`checkpoint`] tells which holes came solved.
+//! [`checkpoint`] tells which holes came solved, and [`handed_in`] a submission's track and release.
 //!
 //! [`workspace`] finds files and packages, and [`build_folders`] finds cargo's output. [`base`]
 //! stores a starter's original files, and [`given`] decides which of a student's files count.
@@ -25,6 +25,7 @@ pub mod former_holes;
 pub mod given;
 pub mod guesses;
 pub mod guides;
+pub mod handed_in;
 pub mod headings;
 mod hole_calls;
 pub mod holes;

@@ -40,6 +40,9 @@ const GAME_MAIN: &str = "project2-raftkv/raft/game/src/main.rs";
 /// The sources of the course's Raft.
 pub const CORE_SOURCES: &str = "project2-raftkv/raft/src/";
 
+/// The sources of a Raft from a blank file.
+pub const OWN_SOURCES: &str = "project2-raftkv/own-raft/src/";
+
 /// The stages that the track replaces.
 const STAGES: [&str; 4] = ["2AA", "2AB", "2AC", "2CA"];
 
@@ -115,6 +118,11 @@ struct Rule {
 /// Returns true if the workspace is on the track.
 pub fn is_on(workspace: &Workspace) -> bool {
     workspace.read(STORE).is_ok_and(|manifest| needs_track(&manifest))
+}
+
+/// Returns true if the workspace is not on the track, but has a [`reference()`] for it.
+pub fn is_offered(workspace: &Workspace) -> bool {
+    !is_on(workspace) && workspace.root.join(FILE).is_file()
 }
 
 fn needs_track(manifest: &str) -> bool {

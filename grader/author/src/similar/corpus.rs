@@ -6,20 +6,18 @@ use std::path::Path;
 use anyhow::{Context, Result, bail};
 use grader::generate::cut::Cut;
 use grader::generate::markers;
-use grader::generate::packages::cut_package;
+use grader::generate::packages::{cut_package, starter_sources};
 use grader::model::course::Course;
+use grader::model::handed_in::{HandedIn, Release};
 use grader::model::track;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 
-use super::handed::{self, Handed};
+use super::handed::Handed;
 use super::partners;
 use super::tokens::{Token, names, tokens};
 use super::winnow::{Print, prints, runs};
 use crate::zoo;
-
-/// The maximum size of a source file, in bytes. Larger files are skipped.
-const LARGEST: u64 = 1 << 20;
 
 /// A source file.
 #[derive(Debug)]
@@ -166,8 +164,14 @@ pub fn read(
     Ok(with_checkpoints(workspace, course, class, others, &[])?.0)
 }
 
-/// The names of the submissions that took each checkpoint.
-pub(crate) type Takers = BTreeMap<String, Vec<String>>;
+/// What an instructor must know about the submissions to read the comparison.
+#[derive(Default)]
+pub(crate) struct Remarks {
+    /// The names of the submissions that took each checkpoint.
+    pub takers: BTreeMap<String, Vec<String>>,
+    /// The names of the submissions that may still have given code of an older release.
+    pub unmerged: Vec<String>,
+}
 
 /// Works like [`read`], but leaves out these checkpoints for the students who took them.
 pub(super) fn with_checkpoints(
@@ -176,12 +180,15 @@ pub(super) fn with_checkpoints(
     class: &Path,
     others: &[std::path::PathBuf],
     checkpoints: &[String],
-) -> Result<(Corpus, Takers)> {
-    let entries = std::fs::read_dir(class).into_iter().flatten().flatten();
-    let mut roots = entries.map(|entry| entry.path()).chain([class.to_owned()]);
+) -> Result<(Corpus, Remarks)> {
+    let folders: Vec<String> = workspace.student_folders(course)?.into_values().collect();
+    let (found, left_out) = members(class, &folders)?;
+    let is_on_track = |(_, root): &Member| {
+        HandedIn::read(root, &folders).is_ok_and(|work| work.is_on_track == Some(true))
+    };
     let (copy, its_course);
     let mut tracks = vec![(workspace, course)];
-    if !track::is_on(workspace) && roots.any(|root| handed::is_on_track(workspace, &root)) {
+    if track::is_offered(workspace) && found.iter().any(is_on_track) {
         copy = track::reference(workspace)?;
         its_course = copy.course()?;
         tracks.push((&copy, &its_course));
@@ -190,21 +197,19 @@ pub(super) fn with_checkpoints(
     // The track has all crates of the other course, and one more.
     let (widest, course) = tracks[tracks.len() - 1];
     let handed = Handed::of(widest, course, &starter, checkpoints)?;
-    let mut takers = Takers::new();
-    let folders: Vec<String> = widest.student_folders(course)?.into_values().collect();
-    let given: BTreeSet<&str> =
-        course.stages.iter().flat_map(|s| s.given.iter().map(String::as_str)).collect();
-    let mut corpus = Corpus::default();
-    let (found, left_out) = members(class, &folders)?;
-    corpus.left_out = left_out;
+    let reader = Reader::new(&tracks, &folders)?;
+    let mut remarks = Remarks::default();
+    let mut corpus = Corpus { left_out, ..Corpus::default() };
     let groups = partners::read(class)?;
     // The index of each group's work, once its first member is read.
     let mut begun = BTreeMap::new();
     for (name, root) in found {
         let group = groups.iter().position(|group| group.contains(&name));
-        let mut work = starter.work(name, Kind::Submission, &theirs(&root, &folders, &given)?);
-        if let Some(checkpoint) = handed.leave_out(&mut work) {
-            takers.entry(checkpoint.into()).or_default().push(work.name.clone());
+        let (theirs, is_merged) = reader.read(&root)?;
+        remarks.unmerged.extend((!is_merged).then(|| name.clone()));
+        let mut work = starter.work(name, Kind::Submission, &theirs.sources);
+        if let Some(checkpoint) = handed.leave_out(&mut work, theirs.is_on_track == Some(true)) {
+            remarks.takers.entry(checkpoint.into()).or_default().push(work.name.clone());
         }
         let next = corpus.works.len();
         match group.and_then(|group| corpus.works.get_mut(*begun.entry(group).or_insert(next))) {
@@ -222,7 +227,7 @@ pub(super) fn with_checkpoints(
     }
     for other in others {
         for (name, root) in members(other, &folders)?.0 {
-            let files = theirs(&root, &folders, &given)?;
+            let files = reader.read(&root)?.0.sources;
             let name = format!("{}/{name}", file_name(other));
             corpus.works.push(starter.work(name, Kind::Other, &files));
         }
@@ -230,13 +235,16 @@ pub(super) fn with_checkpoints(
     let solution = starter.work("reference".into(), Kind::Reference, &reference);
     corpus.mistakes = mistakes(workspace, &reference, &starter, &solution)?;
     corpus.works.push(solution);
-    Ok((corpus, takers))
+    Ok((corpus, remarks))
 }
 
 /// Returns the workspaces in a folder, which may be a workspace itself. Also returns the names of
 /// all other entries.
 pub(crate) fn members(folder: &Path, student: &[String]) -> Result<(Vec<Member>, Vec<String>)> {
-    let is_workspace = |root: &Path| student.iter().any(|s| root.join(s).join("src").is_dir());
+    let is_workspace = |root: &Path| {
+        student.iter().any(|s| root.join(s).join("src").is_dir())
+            || root.join(track::OWN_SOURCES).is_dir()
+    };
     if is_workspace(folder) {
         return Ok((vec![(file_name(folder), folder.to_owned())], Vec::new()));
     }
@@ -263,21 +271,34 @@ fn file_name(path: &Path) -> String {
         .map_or_else(|| path.display().to_string(), |n| n.to_string_lossy().into_owned())
 }
 
-fn theirs(root: &Path, folders: &[String], given: &BTreeSet<&str>) -> Result<Files> {
-    let mut files = Files::new();
-    for folder in folders {
-        for path in tree::rust_files(root, &format!("{folder}/src"))? {
-            let file = root.join(&path);
-            let size = file.metadata().with_context(|| format!("cannot read {path}"))?.len();
-            if size <= LARGEST && !given.contains(path.as_str()) {
-                files.insert(
-                    path.clone(),
-                    std::fs::read(&file).with_context(|| format!("cannot read {path}"))?,
-                );
-            }
+/// Reads the files to compare from the folder of a work.
+struct Reader<'a> {
+    packages: &'a [String],
+    /// Today's release on each track of the class. The blank-file track is the last.
+    releases: Vec<Release>,
+    given: BTreeSet<&'a String>,
+}
+
+impl<'a> Reader<'a> {
+    fn new(tracks: &[(&Workspace, &'a Course)], packages: &'a [String]) -> Result<Self> {
+        let mut reader = Reader { packages, releases: Vec::new(), given: BTreeSet::new() };
+        for (workspace, course) in tracks {
+            let starter = starter_sources(workspace, course)?;
+            reader.releases.push(Release::new(workspace, &course.version, starter)?);
+            reader.given.extend(course.stages.iter().flat_map(|stage| &stage.given));
         }
+        Ok(reader)
     }
-    Ok(files)
+
+    /// Also returns true if the work is known to be of today's release now.
+    fn read(&self, root: &Path) -> Result<(HandedIn, bool)> {
+        let mut work = HandedIn::read(root, self.packages)?;
+        let track = if work.is_on_track == Some(true) { self.releases.len() - 1 } else { 0 };
+        let merge = work.upgrade(&self.releases[track]);
+        let is_merged = work.record.is_some() && merge.doubts.is_empty();
+        work.sources.retain(|path, _| tree::is_source(path, "") && !self.given.contains(path));
+        Ok((work, is_merged))
+    }
 }
 
 fn student_files(workspace: &Workspace, course: &Course, files: &Files) -> Result<Files> {

@@ -5,7 +5,6 @@
 //! their earlier stages in the comparison, also where those match the reference.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 use anyhow::{Result, ensure};
 use grader::generate::cut::Cut;
@@ -24,17 +23,6 @@ const TAKEN: usize = 80;
 
 /// The hashes of token sequences, by file.
 type Runs = BTreeMap<String, BTreeSet<u64>>;
-
-/// Returns the folder with the sources of a Raft from a blank file.
-fn own_raft() -> String {
-    track::FILE.replace("track.toml", "src/")
-}
-
-/// Returns true if the course has the track "Raft from a blank file", and a submission is on it.
-pub(crate) fn is_on_track(workspace: &Workspace, submission: &Path) -> bool {
-    let sources = tree::rust_files(submission, &own_raft()).unwrap_or_default();
-    workspace.root.join(track::FILE).is_file() && !sources.is_empty()
-}
 
 /// Returns the stages that a checkpoint solves.
 pub(crate) fn solved<'a>(course: &'a Course, checkpoint: &str) -> Result<&'a [Stage]> {
@@ -90,7 +78,7 @@ impl Handed {
                 solving(&|id| before.iter().any(|s| id.split('.').next() == Some(&s.id)))?;
             // No checkpoint solves only a part of the track's Raft.
             if after.iter().any(|stage| track::replaces(&stage.id)) {
-                code.retain(|path, _| !path.starts_with(&own_raft()));
+                code.retain(|path, _| !path.starts_with(track::OWN_SOURCES));
             }
             handed.checkpoints.push((after[0].id.clone(), code));
         }
@@ -98,15 +86,14 @@ impl Handed {
     }
 
     /// Removes the fingerprints of handed code from a work. Returns its last checkpoint, if any.
-    pub fn leave_out(&self, work: &mut Work) -> Option<&str> {
-        let own_raft = own_raft();
-        let is_on_track = work.sources.iter().any(|source| source.path.starts_with(&own_raft));
+    pub fn leave_out(&self, work: &mut Work, is_on_track: bool) -> Option<&str> {
         let mut handed = if is_on_track { self.raft.clone() } else { BTreeSet::new() };
         let theirs: BTreeSet<u64> = work.sources.iter().flat_map(|s| runs(&s.tokens)).collect();
         let mut last = None;
         for (name, code) in &self.checkpoints {
             // A submission may lack whole projects, and a student may have kept their own Raft.
-            let paths = work.sources.iter().map(|s| &s.path).filter(|p| !p.starts_with(&own_raft));
+            let paths =
+                work.sources.iter().map(|s| &s.path).filter(|p| !p.starts_with(track::OWN_SOURCES));
             let all = paths.filter_map(|path| code.get(path)).flatten();
             let new: BTreeSet<u64> = all.copied().filter(|run| !handed.contains(run)).collect();
             if !new.is_empty() && 100 * new.intersection(&theirs).count() >= TAKEN * new.len() {

@@ -60,10 +60,10 @@ pub(crate) fn with_checkpoints(
     class: &Path,
     against: &[PathBuf],
     checkpoints: &[String],
-) -> Result<(Similar, corpus::Takers)> {
-    let (corpus, takers) =
+) -> Result<(Similar, corpus::Remarks)> {
+    let (corpus, remarks) =
         corpus::with_checkpoints(workspace, course, class, against, checkpoints)?;
     let pairs = compare::pairs(&corpus);
     let carriers = compare::carriers(&corpus);
-    Ok((Similar { corpus, pairs, carriers }, takers))
+    Ok((Similar { corpus, pairs, carriers }, remarks))
 }

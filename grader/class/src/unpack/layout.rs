@@ -12,14 +12,15 @@
 //! - Every source of the result is inside a source folder, with a name that can be created on disk.
 //!   It is a Rust file, or a file that one includes.
 //! - A choice between two versions of a student's work is always flagged for review.
+//! - So is a stray that is not recognized, if it has the name of a file with holes.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use encoding_rs::WINDOWS_1252;
 use grader::model::given::{self, some};
-use grader::model::included;
-use grader::model::tree::Files;
+use grader::model::tree::{self, Files};
+use grader::model::{holes, included, track};
 
 use super::{NESTING, Scan};
 
@@ -42,6 +43,8 @@ pub(crate) struct Layout {
     paths: BTreeMap<String, String>,
     /// The lines of code in each file of the starter.
     lines: BTreeMap<String, BTreeSet<String>>,
+    /// The starter's files with holes, and the blank file of the other track.
+    tasks: BTreeSet<String>,
     /// A path that messages name as an example of the expected content.
     example: String,
 }
@@ -70,7 +73,11 @@ impl Layout {
     pub fn new(folders: Vec<String>, starter: Files, example: String) -> Self {
         let paths = starter.keys().map(|path| (path.to_ascii_lowercase(), path.clone())).collect();
         let lines = starter.iter().map(|(path, text)| (path.clone(), code(text))).collect();
-        Layout { folders, starter, paths, lines, example }
+        let has_holes =
+            |path: &&String| tree::text(&starter, path).is_ok_and(|t| !holes::calls(t).is_empty());
+        let blank_file = format!("{}node.rs", track::OWN_SOURCES);
+        let tasks = starter.keys().filter(has_holes).cloned().chain([blank_file]).collect();
+        Layout { folders, starter, paths, lines, tasks, example }
     }
 
     /// Splits a path inside a source folder into the copy and the path in the course.
@@ -104,6 +111,10 @@ impl Layout {
             let inside = self.split(path);
             let is_rust = lower.trim_end_matches(".txt").ends_with(".rs");
             if !is_rust || inside.is_none() && (content.is_err() || is_infrastructure(&lower)) {
+                continue;
+            }
+            // The student has left the blank-file track, or this layout would have that folder.
+            if inside.is_none() && lower.contains(track::OWN_SOURCES) {
                 continue;
             }
             let content = content.as_ref().map_err(String::clone)?;
@@ -246,10 +257,21 @@ impl Layout {
             targets.entry(parts(path).0).or_default().insert(parts(place).0);
         }
         let (mut unknown, mut added) = (Vec::new(), 0);
+        let mut possible_tasks = Vec::new();
         for Stray { path, content, .. } in strays.iter().filter(|stray| stray.place.is_none()) {
             let mut above = path.rmatch_indices('/').map(|(at, _)| at + 1).chain([0]);
-            let Some((at, folders)) = above.find_map(|at| Some((at, targets.get(&path[..at])?)))
-            else {
+            let neighbours = above.find_map(|at| Some((at, targets.get(&path[..at])?)));
+            // A short given file, such as a `mod.rs`, has too few lines to be recognized.
+            let is_given = neighbours.is_some_and(|(at, folders)| {
+                let mut places = folders.iter().map(|folder| format!("{folder}{}", &path[at..]));
+                places
+                    .all(|place| self.starter.contains_key(&place) && !self.tasks.contains(&place))
+            });
+            let name = original_name(path);
+            if !is_given && self.tasks.iter().any(|task| parts(task).1 == name) {
+                possible_tasks.push(path);
+            }
+            let Some((at, folders)) = neighbours else {
                 unknown.push(path);
                 continue;
             };
@@ -272,6 +294,12 @@ impl Layout {
         if !unknown.is_empty() {
             unknown.dedup();
             found.notes.push(format!("not part of a project crate: {}", some(&unknown)));
+        }
+        if !possible_tasks.is_empty() {
+            found.flags.push(format!(
+                "a file has the name of a file with holes, but its content does not show its place: {}. It may not have been graded; please hand in the zip of `cargo grade pack`",
+                some(&possible_tasks)
+            ));
         }
         if !doubts.is_empty() {
             found.flags.push(format!("it has two versions of a file: {}", some(&doubts)));
@@ -317,6 +345,7 @@ fn original_name(path: &str) -> String {
 fn is_infrastructure(path: &str) -> bool {
     let tools = ["tests", "grader", "proto", "examples", "benches"];
     path.split('/').any(|name| tools.contains(&name) || name.ends_with("suite"))
+        || path.contains("/game/src/")
 }
 
 /// Returns true if writing this Rust file cannot fail because of its name. Folders have no dots,
