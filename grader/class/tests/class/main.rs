@@ -20,6 +20,7 @@ mod plans;
 mod refusals;
 mod releases;
 mod rosters;
+mod routes;
 mod semester;
 mod shards;
 mod staged;
