@@ -134,7 +134,7 @@ fn main() -> ExitCode {
         Some(limits::COMMAND) => return grader::cli::main(),
         Some("--book") => book::build(&Parser::parse_from(env::args_os().skip(1))),
         Some("--exam") => exam::write(),
-        _ => run(&Options::parse()),
+        _ => run(&grader::cli::parse()),
     };
     match done {
         Ok(passed) => success(passed),

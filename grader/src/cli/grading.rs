@@ -16,7 +16,7 @@ use crate::grading::determinism::Earlier;
 use crate::grading::focus::{self, Focused};
 use crate::grading::grade::{self, Options, Programs};
 use crate::grading::passes::Repeat;
-use crate::grading::report::{Standing, explain, json, table};
+use crate::grading::report::{explain, json, table};
 use crate::grading::{
     cargo_build, debugger, demo, failures, lint, one_run, process, replay, watch,
 };
@@ -164,13 +164,21 @@ fn tell(app: &App, workspace: &Workspace, course: &Course, focused: &Focused) ->
     let solved = Solved::of(&app.workspace)?;
     text += &paint.dim(solved.summary(course));
     let warm_up = report.stages.iter().find(|s| s.is_unscored() && s.id == course.stages[0].id);
-    if let Some(stage) = warm_up.filter(|s| s.standing() == Standing::NotStarted)
+    if let Some(stage) = warm_up
         && report.first_open().is_some_and(|open| open.id != stage.id)
+        && let Some(hole) = holes.first_unwritten(&course.stages[0])
     {
-        text += &paint.dim(format!(
-            "Stage {0} is a warm-up if you are new to Rust. To start it, run cargo grade {0}.\n",
-            stage.id
-        ));
+        let id = &stage.id;
+        text += &if holes.is_untouched(&course.stages[0]) {
+            paint.dim(format!(
+                "Stage {id} is a warm-up if you are new to Rust. To start it, run cargo grade {id}.\n"
+            ))
+        } else {
+            format!(
+                "The warm-up goes on with {}. To finish it first, run cargo grade {id}.\n",
+                holes.describe(hole)
+            )
+        };
     }
     if report.warnings > 0 {
         let warnings = list::count(report.warnings, "warning");
@@ -179,7 +187,7 @@ fn tell(app: &App, workspace: &Workspace, course: &Course, focused: &Focused) ->
             text += &paint.dim(format!("  {warning}\n"));
         }
         if report.warnings > 3 {
-            text += &paint.dim("  and more; run cargo check to see them all.\n");
+            text += &paint.dim("  and more; to see them all, run cargo check.\n");
         }
     }
     if report.partial {

@@ -26,6 +26,7 @@ use self::author::{RunTool, Tool};
 use crate::grading::cargo_build;
 use crate::grading::limits::{self, Limits};
 use crate::grading::report::Report;
+use crate::grading::report::fit;
 use crate::grading::report::paint::{self, Paint};
 use crate::grading::report::progress::Progress;
 use crate::grading::view;
@@ -175,13 +176,25 @@ pub fn main() -> ExitCode {
 
 /// Works like [`main`], but `run_tool` runs the commands for authors and instructors.
 pub fn main_with(run_tool: RunTool) -> ExitCode {
-    match run(Cli::parse(), run_tool) {
+    match run(parse(), run_tool) {
         Ok(code) => code,
         Err(e) => {
-            eprintln!("error: {}", paint::for_reader(&format!("{e:#}"), &std::io::stderr()));
+            eprintln!("{}", paint::for_reader(&format!("error: {e:#}"), &std::io::stderr()));
             ExitCode::from(2)
         }
     }
+}
+
+/// Parses the command line, or exits. The help is wrapped to fit the terminal.
+pub fn parse<Arguments: Parser>() -> Arguments {
+    Arguments::try_parse().unwrap_or_else(|error| {
+        if error.use_stderr() {
+            error.exit();
+        }
+        let room = Paint::detect(true).room(0);
+        error.to_string().lines().for_each(|line| say(&(fit::hanging(line, room) + "\n")));
+        std::process::exit(0)
+    })
 }
 
 /// The names of all visible commands, for "did you mean" suggestions.

@@ -183,7 +183,9 @@ impl<'a> Finishes<'a> {
             _ => format!("Stage {} is done: {}.\n", stage.id, stage.worth()),
         });
         if let Some(Finish { now, see }) = self.texts.stage.get(&stage.id) {
-            text.extend(wrap(now, WIDTH).iter().map(|line| format!("  {line}\n")));
+            text.extend(
+                wrap(now, paint.room(2).min(WIDTH)).iter().map(|line| format!("  {line}\n")),
+            );
             text += &format!("  To see it: {}\n", paint.strong(see));
         }
         if let Some(chapter) = self.ending().filter(|_| stage.is_required()) {

@@ -180,7 +180,10 @@ impl Focused {
             !report.judge && not_run.contains(&&*stage.id) && holes.is_untouched(stage)
         };
         let hidden = course.stages.iter().filter(has_no_row).map(|s| s.id.clone()).collect();
-        let mut text = table::for_student(report, &self.unchanged, &hidden, paint);
+        let begun = report.stages.iter().filter(|s| s.first_detour(course, holes).is_some());
+        let begun = begun.map(|stage| stage.id.clone()).collect();
+        let marks = table::Marks { unchanged: self.unchanged.clone(), hidden, begun };
+        let mut text = table::for_student(report, &marks, paint);
         if let Some(first) = report.first_open().filter(|_| !not_run.is_empty()) {
             text += &paint.dim(format!(
                 "Not run: {}. Stage {} comes first (--no-fail-fast runs them all).\n",

@@ -53,6 +53,9 @@ struct Found {
     /// The hole whose contract the failure has quoted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     quoted: Option<String>,
+    /// The unwritten hole that the test has reached.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    reached: Option<String>,
     /// The checksum of the sources that the test ran with. `None` after an edit during the run,
     /// because the compiler may have read either version.
     sources: Option<u32>,
@@ -132,7 +135,8 @@ impl Results {
                 results.broken.remove(&stage.package);
                 let green = test.outcome.status == Status::Pass;
                 let quoted = test.outcome.broken_contract().map(String::from);
-                results.tests.insert(test.name.clone(), Found { green, quoted, sources });
+                let reached = test.outcome.hole.clone();
+                results.tests.insert(test.name.clone(), Found { green, quoted, reached, sources });
             }
         }
         let folder = workspace.scratch();
@@ -149,7 +153,28 @@ impl Results {
     ) -> Option<&'a Test> {
         // An upgrade may have removed the test, and a reset may have emptied the hole.
         let mut tests = self.open.iter().filter_map(|name| Some(course.test(name).ok()?.1));
-        tests.find(|test| holes.state(&test.after) != State::Unwritten)
+        tests.find(|test| {
+            holes.state(&test.after) != State::Unwritten || self.current(test).is_some()
+        })
+    }
+
+    /// Returns a test's result, unless the sources have changed since its run.
+    fn current(&self, test: &Test) -> Option<&Found> {
+        self.tests.get(&test.name).filter(|found| found.sources == Some(self.now))
+    }
+
+    /// Returns the first test of the stage that was graded last that has made a
+    /// [detour](Holes::detour), and the hole that it reached.
+    pub(crate) fn detour<'a>(
+        &self,
+        course: &'a Course,
+        holes: &Holes,
+    ) -> Option<(&'a Test, &'a Hole)> {
+        let stage = course.stages.iter().find(|stage| Some(&stage.id) == self.stage.as_ref())?;
+        stage.tests.iter().find_map(|test| {
+            let reached = self.tests.get(&test.name)?.reached.as_deref()?;
+            Some((test, holes.detour(course, &test.after, reached)?))
+        })
     }
 
     /// Returns the holes that are likely to have the mistake that has failed this test.

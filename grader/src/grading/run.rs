@@ -56,8 +56,8 @@ pub struct Runner {
     pub limits: course::Limits,
     /// The number of tests to run at once.
     pub jobs: usize,
-    /// Skip the remaining tests after [`HANGING`] tests have reached the time limit. Waiting for
-    /// many endless loops teaches a student nothing new.
+    /// Skip the remaining tests after [`HANGING`] tests have reached the time limit or, without a
+    /// judge, the limit of memory. Waiting for many endless loops teaches a student nothing new.
     pub give_up: bool,
     /// Start no more tests after the first failure, for callers that only ask whether any test
     /// fails.
@@ -107,7 +107,8 @@ impl Runner {
                         }
                         progress.begin(&job.test);
                         let outcome = self.unless_cancelled(job, progress);
-                        if outcome.status == Status::Undecided {
+                        if outcome.status == Status::Undecided || allocates_endlessly(job, &outcome)
+                        {
                             hanging.fetch_add(1, Ordering::Relaxed);
                         }
                         if outcome.status == Status::Fail {
@@ -152,6 +153,11 @@ impl Runner {
     /// time limit. Also runs the tests that were skipped because of them. If two of these runs are
     /// undecided again, the remaining ones are not repeated.
     fn again_alone(&self, jobs: &[Job], outcomes: &mut [Outcome], progress: &Progress) {
+        // A busy machine makes no test run out of memory.
+        let certain = jobs.iter().zip(&*outcomes).filter(|(job, it)| allocates_endlessly(job, it));
+        if self.give_up && certain.count() >= HANGING {
+            return;
+        }
         let mut in_vain = 0;
         for (job, outcome) in jobs.iter().zip(outcomes) {
             let is_open = matches!(outcome.status, Status::Undecided | Status::NotRun);
@@ -161,7 +167,7 @@ impl Runner {
             progress.begin(&job.test);
             *outcome = self.unless_cancelled(job, progress);
             progress.end(&job.test);
-            if outcome.status == Status::Undecided {
+            if outcome.status == Status::Undecided || allocates_endlessly(job, outcome) {
                 in_vain += 1;
             }
         }
@@ -233,6 +239,12 @@ impl Runner {
             cpu_seconds: (self.limits.backstop_seconds * 2 / 3).max(1),
         }
     }
+}
+
+/// Returns true if a student's own run has failed for lack of memory. Under a judge, such a failure
+/// must not skip other tests, because they would lose their points in a class.
+fn allocates_endlessly(job: &Job, outcome: &Outcome) -> bool {
+    job.subject.is_none() && outcome.is_out_of_memory()
 }
 
 /// Returns the arguments for the test program or the judge.

@@ -140,7 +140,14 @@ pub fn tries_every_case(test: &str) -> bool {
     test.contains("::cases::")
 }
 
+/// The beginning of the failure of a test that has reached its limit of memory.
+const OUT_OF_MEMORY: &str = "the test process ran out of memory";
+
 impl Outcome {
+    pub(crate) fn is_out_of_memory(&self) -> bool {
+        self.broke.starts_with(OUT_OF_MEMORY)
+    }
+
     /// Returns true if the test used more than 1000 inputs. Its failure then shows which rule
     /// broke, but says little about where.
     pub fn came_in_a_storm(&self) -> bool {
@@ -307,7 +314,7 @@ fn by_end(finished: &Finished, asked: RunRequest<'_>) -> Outcome {
             "the test process used up its processor time; your code is in an endless loop, or it is slow".into(),
         ),
         _ if out_of_memory(finished) => fail(format!(
-            "the test process ran out of memory: the limit is {} MiB",
+            "{OUT_OF_MEMORY}: the limit is {} MiB",
             asked.memory_mib
         )),
         // Rust prints this on every system, whatever signal or exit code follows.

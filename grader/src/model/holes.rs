@@ -185,8 +185,28 @@ impl Holes {
             .or_else(|| self.next(course))
     }
 
+    /// Returns the unwritten hole that a test has `reached`, if that is a *detour*: the stage's holes
+    /// up to the test's last one, `after`, are written, and the reached one comes later in the course.
+    /// The reference passes such a test without that hole.
+    pub(crate) fn detour<'a>(
+        &self,
+        course: &'a Course,
+        after: &str,
+        reached: &str,
+    ) -> Option<&'a Hole> {
+        let (stage, last) = course.hole(after).ok()?;
+        let mut needed = stage.holes.iter().take_while(|hole| hole.id != after).chain([last]);
+        let is_due = needed.all(|hole| self.state(&hole.id) != State::Unwritten);
+        // On the track, the student's own design decides which function calls which.
+        if !is_due || track::is_rule(last) || self.state(reached) != State::Unwritten {
+            return None;
+        }
+        let mut later = course.holes().map(|(_, hole)| hole).skip_while(|hole| hole.id != after);
+        later.find(|hole| hole.id == reached)
+    }
+
     /// Guesses which holes have the mistake that fails a test, the likeliest first. If the course
-    /// lists no written hole for the test, the guess is `otherwise`.
+    /// lists no written hole for the test, the guess is `otherwise`, or the last written hole before it.
     pub fn guess<'a>(
         &self,
         course: &'a Course,
@@ -215,7 +235,19 @@ impl Holes {
             self.guesses.of(test).iter().map(String::as_str).filter(|id| Some(*id) != quoted);
         let written = quoted.into_iter().chain(others).filter(is_suspect);
         let listed: Vec<&Hole> = written.filter_map(find).take(guesses::MAX).collect();
-        if listed.is_empty() { otherwise.and_then(find).into_iter().collect() } else { listed }
+        if !listed.is_empty() {
+            return listed;
+        }
+        let Some((stage, last)) = otherwise.and_then(|id| course.hole(id).ok()) else {
+            return listed;
+        };
+        if self.state(&last.id) != State::Unwritten {
+            return vec![last];
+        }
+        let earlier = course.holes().take_while(|(_, hole)| hole.id != last.id);
+        let written =
+            earlier.filter(|(of, hole)| of.package == stage.package && is_suspect(&&*hole.id));
+        Vec::from_iter(written.last().map(|(_, hole)| hole))
     }
 
     /// Works like [`guess`](Self::guess) for commands that need a hole. Without a better guess,
@@ -226,7 +258,11 @@ impl Holes {
         test: &Test,
         quoted: Option<&str>,
     ) -> Vec<&'a Hole> {
-        self.guess_after(course, &test.name, quoted, Some(&test.after))
+        let mut holes = self.guess_after(course, &test.name, quoted, Some(&test.after));
+        if holes.is_empty() {
+            holes.extend(course.hole(&test.after).ok().map(|(_, hole)| hole));
+        }
+        holes
     }
 
     /// Describes a hole: `hole 1.write in file:line (about 15 minutes)`.

@@ -14,6 +14,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::grading::lint;
 use crate::grading::report::explain::wrap;
+use crate::grading::report::fit;
 use crate::grading::report::paint::Paint;
 use crate::grading::results::{Progress, Results};
 use crate::model::course::{Course, Hole, Stage};
@@ -62,13 +63,14 @@ pub fn next(
     for (at, hint) in hole.hints.iter().take(now).enumerate() {
         let tier = TIERS.get(at).copied().unwrap_or("more");
         text += &format!("\n  hint {} of {}, {tier}:\n", at + 1, hole.hints.len());
-        for line in hint.trim().lines().flat_map(|line| wrap(line, 90)) {
+        for line in hint.trim().lines().flat_map(|line| wrap(line, paint.room(4).min(90))) {
             text += &format!("    {line}\n");
         }
         if at == 1 {
             for guide in guides::read(workspace, stage)?.iter().filter(|g| g.hole == hole.id) {
                 text += &format!("\n  for `{}`:\n", guide.function);
-                guide.text.trim().lines().for_each(|line| text += &format!("    {line}\n"));
+                let guide = fit::paragraphs(guide.text.trim(), paint.room(4));
+                guide.lines().for_each(|line| text += &format!("    {line}\n"));
             }
         }
     }
@@ -110,6 +112,16 @@ fn current<'a>(
     if let Some(last) = broken.last() {
         let reason = "Your code does not compile. The hint is for the last written hole.\n\n";
         return Ok((last, reason.into()));
+    }
+    if let Some((test, reached)) = results.detour(course, holes) {
+        let reason = format!(
+            "{} has reached {1}, a later hole that is not written yet. The reference passes this test without it.\n\
+             The hint is for the hole that most likely leads there. That is a guess.\n\
+             If you mean that call, write the later hole now: cargo grade hint {1}\n\n",
+            test.name, reached.id
+        );
+        let guess = results.suspects(course, holes, test);
+        return Ok((course.hole(guess.first().map_or(&test.after, |hole| &hole.id))?, reason));
     }
     let next = results.next_task(course, holes).context(
         "every hole is written, and no test is known to fail; name a hole: cargo grade hint HOLE",

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::grading::report::fit;
 use crate::grading::report::paint::Paint;
 use crate::grading::results::{Progress, Results};
 use crate::model::course::{Course, Hole, Stage};
@@ -51,12 +52,9 @@ pub fn render(course: &Course, stages: &[&Stage], known: &Known<'_>, paint: Pain
                 state += &paint.bad(", has the first failure");
             }
             let place = holes.spot(&hole.id).map_or_else(|| hole.file.clone(), ToString::to_string);
-            text += &format!(
-                "\n{indent}  hole {}  {state}  (about {} minutes)  {}\n",
-                hole.id,
-                hole.minutes,
-                paint.dim(place)
-            );
+            let head = format!("{indent}  hole {}  {state}", hole.id);
+            let details = format!("(about {} minutes)  {}", hole.minutes, paint.dim(place));
+            text += &format!("\n{}\n", side_by_side(&head, &details, paint));
             let written = known.holes.state(&hole.id) == State::Written;
             for test in stage.tests.iter().filter(|t| t.after == hole.id) {
                 let red = written && known.results.is_red(&test.name);
@@ -86,7 +84,17 @@ fn step_heading(stage: &Stage, step: Option<&Step>, holes: &Holes, paint: Paint)
     let own = stage.holes.iter().filter(|hole| holes.step(&hole.id) == step);
     let time = duration(own.map(|hole| hole.minutes).sum());
     let head = paint.strong(format!("step {number}  {title}"));
-    format!("\n  {head}  (about {time})\n    {}\n", paint.dim(link))
+    let head = side_by_side(&format!("  {head}"), &format!("(about {time})"), paint);
+    format!("\n{head}\n    {}\n", paint.dim(link))
+}
+
+/// Puts the details after a heading, or below it if the terminal is too narrow.
+fn side_by_side(head: &str, details: &str, paint: Paint) -> String {
+    let line = format!("{head}  {details}");
+    if fit::width(&line) <= paint.room(0) {
+        return line;
+    }
+    format!("{}\n      {details}", fit::hanging(head, paint.room(0)))
 }
 
 /// The progress of a hole: written, compiles, and how many of its tests pass.

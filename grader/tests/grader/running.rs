@@ -10,7 +10,7 @@ use grader::grading::run::{Job, Runner};
 use grader::grading::verdict::Status;
 use grader::model::course::Limits;
 
-use crate::support::{scratch, write_script};
+use crate::support::{HANG_TIMEOUT, scratch, write_script};
 
 /// Hangs until it has done so in `$times` tests, and passes from then on.
 const HANGS_AT_FIRST: &str = r#"
@@ -59,6 +59,34 @@ fn repeated_hangs_end_the_run_early() {
     let undecided = found.iter().filter(|s| **s == Status::Undecided).count();
     let left_out = found.iter().filter(|s| **s == Status::NotRun).count();
     assert!(undecided >= 4 && left_out >= 2 && undecided + left_out == 8, "{found:?}");
+}
+
+/// Runs eight tests, one at a time. The first six run out of memory, and the others pass.
+fn after_six_endless_allocations(has_judge: bool, give_up: bool) -> Vec<Status> {
+    let (mut runner, mut jobs) = hanging_at_first("allocating", 0);
+    let failure = r#"{"tinykv_verdict":1,"test":"'$2'","verdict":"fail","seed":1,"seeds_run":1,"broke":"the test process ran out of memory","facts":[],"hole":null,"inputs":1,"virtual_ms":0}"#;
+    let end = if has_judge {
+        format!("echo '{failure}'; exit 1")
+    } else {
+        "echo 'memory allocation of 8 bytes failed' >&2; exit 134".into()
+    };
+    let script = format!("case $2 in t[0-5]) {end} ;; esac; times=0{HANGS_AT_FIRST}");
+    write_script(&jobs[0].program, &script);
+    for job in &mut jobs {
+        job.subject = has_judge.then(|| job.program.clone());
+    }
+    runner.limits.backstop_seconds = HANG_TIMEOUT.as_secs();
+    let outcomes = Runner { jobs: 1, give_up, ..runner }.run(&jobs, &Progress::silent());
+    outcomes.iter().map(|outcome| outcome.status).collect()
+}
+
+#[test]
+fn endless_allocations_end_only_a_students_own_run_early() {
+    use Status::{Fail, NotRun, Pass};
+    assert_eq!(after_six_endless_allocations(false, true), [[Fail; 4], [NotRun; 4]].concat());
+    let all = [Fail, Fail, Fail, Fail, Fail, Fail, Pass, Pass];
+    assert_eq!(after_six_endless_allocations(false, false), all, "with --no-fail-fast");
+    assert_eq!(after_six_endless_allocations(true, true), all, "in a class");
 }
 
 /// Runs an endless script on one core with seven busy loops, until its time is up.

@@ -193,7 +193,7 @@ fn a_warm_up_is_offered_and_blocks_no_stage() {
     course.grade(&["hint"]).ends(0).says("hole 1.get");
     let ran = course.grade(&["--why-points"]);
     ran.ends(1).says("1      A map     1/3       -  _._ s  unfinished").says("stage 2: 0 of 1");
-    assert!(!ran.out.contains("stage 1: 0 x") && !ran.out.contains("warm-up"), "{}", ran.out);
+    ran.omits("stage 1: 0 x").omits("new to Rust").says("The warm-up goes on with hole 1.get");
     course.grade(&["list", "1"]).ends(0).says("no points, 2 holes");
 }
 

@@ -5,7 +5,8 @@ use grader::model::guesses::{FILE, Guesses, MAX};
 use grader::model::holes::{Complaint, Spot};
 use grader::model::workspace::Workspace;
 
-/// Finds unknown tests and holes in the list, and holes that a test never reaches.
+/// Finds unknown tests and holes in the list, holes that a test never reaches, and a hole's first
+/// test that blames another hole.
 pub(crate) fn check(workspace: &Workspace, course: &Course) -> Vec<Complaint> {
     let place = |id: &str| course.holes().position(|(_, hole)| hole.id == id);
     let mut complaints = Vec::new();
@@ -24,6 +25,14 @@ pub(crate) fn check(workspace: &Workspace, course: &Course) -> Vec<Complaint> {
         }
         for id in holes.iter().filter(|id| place(id).is_none() || place(id) > place(&test.after)) {
             complain(format!("`{id}` is not a hole up to {}, which the test needs", test.after));
+        }
+        // Any gross mistake in a hole fails its first test, and the earlier holes have passed theirs.
+        let first = course.stages.iter().flat_map(|s| &s.tests).find(|t| t.after == test.after);
+        if first.is_some_and(|first| first.name == name) && holes.first() != Some(&test.after) {
+            complain(format!(
+                "this is the first test of `{}`, so that hole comes first",
+                test.after
+            ));
         }
     }
     complaints

@@ -3,12 +3,13 @@
 //!
 //! A report has one explanation, not one for each failure. The first repair often fixes the other
 //! failures too, and a page of errors teaches nothing. An unwritten hole is not a failure: its
-//! explanation is the next task.
+//! explanation is the next task. But a test that should pass by now is not a task, even if it has
+//! reached an unwritten hole: the call of that hole may be the mistake.
 
 use std::collections::BTreeMap;
 
 use super::paint::Paint;
-use super::{Report, StageReport, Standing, TestReport};
+use super::{Report, StageReport, Standing, TestReport, fit};
 use crate::grading::verdict::{Status, World};
 use crate::grading::{last_call, lint, milestones};
 use crate::model::course::{Course, Hole};
@@ -31,8 +32,8 @@ pub struct Context<'a> {
     pub in_full: bool,
 }
 
-/// The width of explanations in characters, on terminals of any size. Wider paragraphs are hard to
-/// read.
+/// The width of explanations in characters, unless the terminal is narrower. Wider paragraphs are
+/// hard to read.
 const WIDTH: usize = 96;
 
 /// The number of other failures that are listed by name.
@@ -60,11 +61,32 @@ impl Context<'_> {
 
     /// The explanation of one test that did not pass.
     pub fn test(&self, report: &Report, stage: &StageReport, test: &TestReport) -> String {
-        if test.outcome.status == Status::NotWritten {
-            self.next_task(report, stage, test)
-        } else {
-            self.failure(report, stage, test, true)
+        if test.outcome.status != Status::NotWritten {
+            return self.failure(report, stage, test, true);
         }
+        match stage.first_detour(self.course, self.holes) {
+            Some((test, reached)) => self.detour(stage, test, reached),
+            None => self.next_task(report, stage, test),
+        }
+    }
+
+    /// Explains a test whose own holes are written, but which has `reached` a later one.
+    fn detour(&self, stage: &StageReport, test: &TestReport, reached: &Hole) -> String {
+        let likely = self.likely_holes(test);
+        let mut text = self.paint.open(format!("blocked: {}", test.name)) + "\n\n";
+        text += &self.row("rule", &test.rule);
+        let why = format!(
+            "your code has reached {}, a later hole that is not written yet. The reference passes this test without it",
+            reached.id
+        );
+        text += &self.row("why", &why);
+        text += &self.row("either", "check the call that leads there: a condition may be missing");
+        text += &self.row("hole", &guess(&likely));
+        let write = format!("if you mean that call, write {}", self.holes.describe(reached));
+        text += &self.row("or", &write);
+        text += &self.links(&test.reading, &test.after, likely.first().copied());
+        text += &self.command("again", &format!("cargo grade {}", stage.id.to_lowercase()));
+        text + &self.task(&test.name)
     }
 
     fn build_error(&self, stage: &StageReport, error: &str) -> String {
@@ -311,7 +333,7 @@ impl Context<'_> {
             return String::new();
         }
         let mut text = String::from("\n");
-        for line in doc.lines() {
+        for line in fit::paragraphs(doc, self.paint.room(2)).lines() {
             text += &if line.is_empty() { "\n".to_owned() } else { format!("  {line}\n") };
         }
         text
@@ -328,7 +350,8 @@ impl Context<'_> {
             return String::new();
         }
         let mut out = String::new();
-        for (at, line) in text.lines().flat_map(|line| wrap(line, WIDTH - 10)).enumerate() {
+        let width = self.paint.room(10).min(WIDTH - 10);
+        for (at, line) in text.lines().flat_map(|line| wrap(line, width)).enumerate() {
             let label = if at == 0 { label } else { "" };
             out += &format!("  {}  {line}\n", self.paint.dim(format!("{label:<6}")));
         }

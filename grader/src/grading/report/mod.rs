@@ -2,12 +2,14 @@
 //!
 //! A [`Report`] is a plain value: stages, tests, outcomes. [`table`] prints an overview,
 //! [`explain`] describes the most important failure in full, and [`json`] writes the report for
-//! other programs. [`paint`] and [`progress`] handle the terminal. This module only produces text.
+//! other programs. [`paint`], [`fit`] and [`progress`] handle the terminal. This module only
+//! produces text.
 //!
 //! A stage's points are its worth, multiplied by the share of test weight that passes. Nothing else
 //! counts, so you can check a score by hand (`--why-points`).
 
 pub mod explain;
+pub(crate) mod fit;
 pub mod html;
 pub mod json;
 pub mod paint;
@@ -17,7 +19,8 @@ pub mod table;
 use serde::Serialize;
 
 use crate::grading::verdict::{self, Outcome, Status};
-use crate::model::course::{Stage, Test};
+use crate::model::course::{Course, Hole, Stage, Test};
+use crate::model::holes::Holes;
 
 /// The results of a run.
 #[derive(Debug, Clone, Serialize)]
@@ -223,6 +226,17 @@ impl StageReport {
     pub fn first_failure(&self) -> Option<&TestReport> {
         let unwritten = || self.tests.iter().find(|t| t.outcome.status == Status::NotWritten);
         self.failures().first().copied().or_else(unwritten)
+    }
+
+    /// Returns the first test that has made a [detour](Holes::detour), and the hole that it reached.
+    pub(crate) fn first_detour<'a>(
+        &self,
+        course: &'a Course,
+        holes: &Holes,
+    ) -> Option<(&TestReport, &'a Hole)> {
+        self.tests.iter().find_map(|test| {
+            Some((test, holes.detour(course, &test.after, test.outcome.hole.as_deref()?)?))
+        })
     }
 
     /// The failed and undecided tests, in the order in which a student should read them.

@@ -7,6 +7,7 @@ use std::io::{IsTerminal, Write, stdout};
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
+use super::fit;
 use crate::model::{headings, language};
 
 /// The book to which the printed links lead. Without one, they are printed as they are.
@@ -22,11 +23,13 @@ struct Book {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Paint {
     colours: bool,
+    /// The width of the terminal, if the text is for one.
+    columns: Option<usize>,
 }
 
 impl Paint {
     /// Adds no colours.
-    pub const PLAIN: Paint = Paint { colours: false };
+    pub const PLAIN: Paint = Paint { colours: false, columns: None };
 
     /// Adds colours if standard output is a terminal and neither `NO_COLOR` nor `TERM=dumb` forbids
     /// them.
@@ -34,12 +37,17 @@ impl Paint {
         let unwanted = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
         let dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
         let wanted = !plain && stdout().is_terminal() && !unwanted("NO_COLOR") && !dumb;
-        Paint { colours: wanted && enable_escape_codes() }
+        Paint { colours: wanted && enable_escape_codes(), columns: fit::columns(&stdout()) }
     }
 
     /// Returns true if colours are on.
     pub fn colours(self) -> bool {
         self.colours
+    }
+
+    /// Returns the columns that are left after an indent. A pipe has no limit.
+    pub(crate) fn room(self, indent: usize) -> usize {
+        self.columns.map_or(usize::MAX, |columns| columns.saturating_sub(indent))
     }
 
     fn style(self, code: &str, text: impl Display) -> String {
@@ -95,8 +103,16 @@ pub(crate) fn link_to_pages(root: PathBuf, is_chinese: bool) {
 }
 
 /// Returns a text as it is printed on `stream`: with its links in the student's language, and on a
-/// terminal with [`headings`] in its lines `read`.
+/// terminal with [`headings`] in its lines `read`, and wrapped.
 pub(crate) fn for_reader(text: &str, stream: &impl IsTerminal) -> String {
+    let text = with_links(text, stream);
+    match fit::columns(stream) {
+        Some(columns) => fit::lines(&text, columns),
+        None => text,
+    }
+}
+
+fn with_links(text: &str, stream: &impl IsTerminal) -> String {
     let mut text = text.to_owned();
     let Some(book) = BOOK.get() else { return text };
     let read = |page: &str| fs::read_to_string(book.root.join(page)).ok();

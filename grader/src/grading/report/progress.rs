@@ -201,20 +201,10 @@ fn print(line: &str, elapsed: Duration) {
 }
 
 fn draw(line: &str) {
-    let width = width().saturating_sub(1);
+    let width = super::fit::columns(&stderr()).unwrap_or(usize::MAX) - 1;
     let line: String = line.chars().take(width).collect();
     let mut out = stderr().lock();
     // Ignore errors: standard error may be closed.
     let _ = write!(out, "\r\x1b[K{line}");
     let _ = out.flush();
-}
-
-fn width() -> usize {
-    #[cfg(unix)]
-    if let Ok(size) = rustix::termios::tcgetwinsize(stderr())
-        && size.ws_col > 0
-    {
-        return usize::from(size.ws_col).max(20);
-    }
-    80
 }

@@ -4,44 +4,70 @@ use std::collections::BTreeSet;
 
 use super::explain::wrap;
 use super::paint::Paint;
-use super::{Report, StageReport, Standing};
+use super::{Report, StageReport, Standing, fit};
 use crate::grading::verdict::Status;
 
 /// Renders the table as text.
 pub fn render(report: &Report, paint: Paint) -> String {
-    for_student(report, &BTreeSet::new(), &BTreeSet::new(), paint)
+    for_student(report, &Marks::default(), paint)
 }
 
-/// Renders the table. The stages with the ids in `unchanged` have passed in an earlier run, and get
-/// a mark. Those in `hidden` get no row, but count in the total.
-pub(crate) fn for_student(
-    report: &Report,
-    unchanged: &BTreeSet<String>,
-    hidden: &BTreeSet<String>,
-    paint: Paint,
-) -> String {
-    let is_unchanged = |stage: &StageReport| unchanged.contains(&stage.id);
+/// The ids of the stages whose rows are special.
+#[derive(Default)]
+pub(crate) struct Marks {
+    /// They have passed in an earlier run.
+    pub unchanged: BTreeSet<String>,
+    /// They get no row, but count in the total.
+    pub hidden: BTreeSet<String>,
+    /// They have a written hole, even if no test passes yet.
+    pub begun: BTreeSet<String>,
+}
+
+/// The position of the titles among the columns.
+const TITLE: usize = 1;
+
+/// Renders the table. On a terminal, the titles are shortened until each row fits.
+pub(crate) fn for_student(report: &Report, marks: &Marks, paint: Paint) -> String {
+    let is_unchanged = |stage: &StageReport| marks.unchanged.contains(&stage.id);
     let rows = Vec::from_iter(report.stages.iter().map(|s| row(report, s, is_unchanged(s))));
     let head = ["stage", "title", "passed", "points", "time"].map(str::to_owned);
     let sum = total(report);
     let all = || rows.iter().chain([&head, &sum]);
-    let widths: [usize; 5] = std::array::from_fn(|column| {
+    let mut widths: [usize; 5] = std::array::from_fn(|column| {
         all().map(|row| row[column].chars().count()).max().unwrap_or(0)
     });
+    let shown = report.stages.iter().zip(&rows).filter(|(s, _)| !marks.hidden.contains(&s.id));
+    let shown = Vec::from_iter(shown.map(|(stage, row)| (row, state(stage, marks, paint))));
+    let longest = shown.iter().map(|(row, state)| fit::width(&line(row, &widths, state))).max();
+    let excess = longest.unwrap_or(0).saturating_sub(paint.room(0));
+    widths[TITLE] = widths[TITLE].saturating_sub(excess).max(head[TITLE].len());
 
-    let mut text = String::new();
-    text += &paint.dim(line(&head, &widths, ""));
-    text.push('\n');
-    for (stage, row) in report.stages.iter().zip(&rows).filter(|(s, _)| !hidden.contains(&s.id)) {
-        text += &line(row, &widths, &word(stage.standing(), paint));
-        if is_unchanged(stage) {
-            text += &paint.dim(", unchanged");
-        }
+    let mut text = paint.dim(line(&head, &widths, "")) + "\n";
+    for (row, state) in shown {
+        text += &line(row, &widths, &state);
         text.push('\n');
     }
-    text += &paint.strong(line(&sum, &widths, ""));
-    text.push('\n');
-    text
+    text + &paint.strong(line(&sum, &widths, "")) + "\n"
+}
+
+/// Returns the words at the end of a stage's row.
+fn state(stage: &StageReport, marks: &Marks, paint: Paint) -> String {
+    let standing = match stage.standing() {
+        Standing::NotStarted if marks.begun.contains(&stage.id) => Standing::Unfinished,
+        standing => standing,
+    };
+    let mark = if marks.unchanged.contains(&stage.id) { ", unchanged" } else { "" };
+    word(standing, paint) + &paint.dim(mark)
+}
+
+/// Cuts a title that is too long, if possible after a word.
+fn shorten(title: &str, width: usize) -> String {
+    const DOTS: &str = "...";
+    if title.chars().count() <= width {
+        return title.to_owned();
+    }
+    let room = width.saturating_sub(DOTS.len());
+    format!("{:.room$}{DOTS}", wrap(title, room)[0].trim_end_matches(','))
 }
 
 fn row(report: &Report, stage: &StageReport, is_unchanged: bool) -> [String; 5] {
@@ -103,6 +129,7 @@ fn total(report: &Report) -> [String; 5] {
 fn line(cells: &[String; 5], widths: &[usize; 5], word: &str) -> String {
     let [id, title, passed, points, time] = cells;
     let [a, b, c, d, e] = widths;
+    let title = shorten(title, *b);
     let line = format!("{id:<a$}  {title:<b$}  {passed:>c$}  {points:>d$}  {time:>e$}  {word}");
     line.trim_end().to_owned()
 }

@@ -6,6 +6,7 @@ use sim_base::harness::former_names;
 use super::Sealed;
 use crate::grading::grade::{self, Options};
 use crate::grading::report::explain::wrap;
+use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;
 use crate::grading::verdict::Status;
 use crate::model::course::Course;
@@ -68,7 +69,7 @@ pub fn check(
     }
     let mut text = format!("You fixed the bug and named the right rule: {}\n\n", test.rule);
     for (label, what) in [("it was", &answer.mistake), ("effect", &answer.users)] {
-        for (at, line) in wrap(what, 86).iter().enumerate() {
+        for (at, line) in wrap(what, Paint::detect(true).room(10).min(86)).iter().enumerate() {
             text += &format!("  {:<6}  {line}\n", if at == 0 { label } else { "" });
         }
     }

@@ -140,7 +140,7 @@ pub(crate) fn run(
     if let Some(open) = reach.open.as_ref().filter(|_| chosen >= reach.written) {
         let (what, typed) = (system.what, open.to_lowercase());
         say(&format!(
-            "To run {what}, finish stage {open} first. cargo grade {typed} shows the next task.\n"
+            "To run {what}, finish stage {open} first. `cargo grade {typed}` shows the next task.\n"
         ));
         return Ok(false);
     }

@@ -12,6 +12,8 @@ use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 
 use super::rig::{Rig, TIMEOUT, field, free_addresses};
+use crate::grading::report::fit;
+use crate::grading::report::fit;
 use crate::grading::report::paint::Paint;
 use crate::grading::report::paint::say;
 use crate::model::checkpoint::Solved;
@@ -61,7 +63,8 @@ impl Scene {
             parts.iter().partition(|part| **part == COURSE_RAFT || self.solved.has(part));
         for (label, holes) in [("your code", own), ("came solved", given)] {
             if !holes.is_empty() {
-                text += &self.paint.dim(format!("           {label}: {}\n", holes.join(", ")));
+                let line = format!("           {label}: {}", holes.join(", "));
+                text += &self.paint.dim(fit::hanging(&line, self.paint.room(0)) + "\n");
             }
         }
         say(&text);

@@ -84,7 +84,7 @@ pub(crate) fn plan_with(
     let newer = Workspace::find(folder).context("the newer release cannot be used")?;
     let old = Base::read(workspace)?;
     let mut new = Base::read(&newer)
-        .context("the folder of the newer release is not a starter; `cargo grade handout` makes one from a clone")?;
+        .context("the folder of the newer release is not a starter; `cargo grade handout DIR --guided` makes one from a clone")?;
     let leaves_track = track::is_on(workspace) && !track::is_on(&newer);
     ensure!(
         leaves_track || !choices.leave_track,

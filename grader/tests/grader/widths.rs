@@ -1,0 +1,62 @@
+//! Tests that a student's commands fit a terminal of 80 columns, and lose no word there.
+
+#![cfg(target_os = "linux")]
+
+use crate::student::write_stage_1;
+use crate::support::Course;
+use crate::support::terminal::Terminal;
+use crate::track::{trees, written};
+
+const COLUMNS: u16 = 80;
+const LIB: &str = "kv/src/lib.rs";
+
+/// Returns the output on a terminal, or `None` if the test is skipped.
+fn screen(course: &Course, arguments: &[&str]) -> Option<String> {
+    let mut command = course.command(arguments);
+    command.env("NO_COLOR", "1");
+    Some(Terminal::open(COLUMNS)?.run(command).out)
+}
+
+#[track_caller]
+fn assert_fits(screen: &str) {
+    assert!(screen.lines().count() > 3, "{screen}");
+    for line in screen.lines().filter(|line| line.chars().count() > COLUMNS.into()) {
+        let last = line.rsplit("  ").next().unwrap();
+        assert!(last.starts_with("cargo grade ") || !last.contains(' '), "{line}\nin:\n{screen}");
+    }
+}
+
+#[test]
+fn the_texts_of_the_real_course_fit() {
+    let course = written("starter", &trees().holes.1);
+    let hint = ["hint", "2AB.maybe_append"];
+    for arguments in [&["explain", "a_read_is_granted_by_a_majority"], &hint, &hint, &hint] {
+        let Some(screen) = screen(&course, arguments) else { return };
+        assert_fits(&screen);
+    }
+    for argument in ["--help", "list"] {
+        let Some(screen) = screen(&course, &[argument]) else { return };
+        assert_fits(&screen);
+        let piped = course.grade(&[argument]).out;
+        assert!(piped.lines().any(|line| line.len() > 100), "a pipe keeps its width");
+        assert!(screen.split_whitespace().eq(piped.split_whitespace()), "{screen}");
+    }
+}
+
+#[test]
+fn a_table_keeps_its_rows_and_code_stays_whole() {
+    let course = Course::toy_starter("narrow");
+    let long = ["many words"; 10].join(" and ");
+    course.replace("grader/course.toml", "\"A map\"", &format!("{long:?}"));
+    write_stage_1(&course);
+    course.inject(LIB, "Store::get", &format!("assert!(key.is_empty(), {long:?});"));
+    let Some(failed) = screen(&course, &[]) else { return };
+    // The panic's message is also among the test's own output, which stays whole.
+    assert_fits(&failed.replace(&format!("    {long}"), ""));
+    assert!(failed.lines().any(|row| row.contains("...") && row.ends_with("failed")), "{failed}");
+
+    let wrong = format!("let wrong: u8 = {long:?};");
+    course.inject(LIB, "Store::get", &wrong);
+    let Some(error) = screen(&course, &[]) else { return };
+    assert!(error.contains(&wrong), "{error}");
+}
