@@ -44,14 +44,22 @@ fn replaced_entries_are_gone_before_the_next_ready(run: &mut World) -> Outcome {
 /// Replacing entries does not change the term of the entry before them.
 ///
 /// Hint: cut the log at the conflict, and not one entry earlier. `base_term` belongs to the entry
-/// before `offset`.
+/// before `offset`. If an append begins with entries that the log has, that is not the append's base.
 fn the_entry_before_a_conflict_keeps_its_term(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
-    let mut node = lab.node(Setup::new(1, 5).log(&[1, 2, 2]))?;
-    node.deliver(&append(2, 1, 5, (1, 1), entries(2, &[5])).into())?;
-    node.tell(append(2, 1, 5, (1, 1), entries(2, &[5, 5])))?;
-    let why = "its log was [1@1 2..3@2]; before a Ready, it got [2@5] and [2..3@5], both after 1@1";
-    expect::log(&mut node, &[1, 5, 5], why)
+    for (first, described) in [
+        (append(2, 1, 5, (1, 1), entries(2, &[5])), "[2@5] after 1@1"),
+        (append(2, 1, 5, (0, 0), entries(1, &[1, 5])), "[1@1 2@5] after 0@0"),
+    ] {
+        let mut node = lab.node(Setup::new(1, 5).log(&[1, 2, 2]))?;
+        node.deliver(&first.into())?;
+        node.tell(append(2, 1, 5, (1, 1), entries(2, &[5, 5])))?;
+        let why = format!(
+            "its log was [1@1 2..3@2]; before a Ready, it got {described}, and [2..3@5] after 1@1"
+        );
+        expect::log(&mut node, &[1, 5, 5], &why)?;
+    }
+    Ok(())
 }
 
 // graded: 2AB after 2AB.maybe_persist, chapter-2ab.md#replacing-entries, since 0.1.4

@@ -69,6 +69,34 @@ pub fn same<T: PartialEq + Debug>(
     )
 }
 
+/// Checks the answers to clients. `broke` describes a wrong answer, which a dropped callback is not.
+pub(crate) fn same_answers(
+    broke: &str,
+    fact: impl Into<String>,
+    expected: &[(u32, ClientAnswer)],
+    seen: &[(u32, ClientAnswer)],
+) -> Outcome {
+    none_dropped(seen)?;
+    same(broke, fact, &expected, &seen)
+}
+
+/// Checks that no client has an answer yet, and that each can still get one.
+pub(crate) fn all_wait(told: &[(u32, ClientAnswer)], broke: &str, fact: &str) -> Outcome {
+    none_dropped(told)?;
+    must(told.is_empty(), broke, fact, format!("{told:?}"))
+}
+
+fn none_dropped(told: &[(u32, ClientAnswer)]) -> Outcome {
+    let Some((number, _)) = told.iter().find(|(_, it)| *it == ClientAnswer::Abandoned) else {
+        return Ok(());
+    };
+    Err(Failure::broke(
+        "a callback was dropped without an answer",
+        format!("the peer must keep the callback of request {number} until it has the answer"),
+        "the callback no longer exists, so its client will never get that answer",
+    ))
+}
+
 fn nonsense<T>(effect: &Effect) -> Outcome<T> {
     let (what, text) = match effect {
         Effect::Done(Err(error))

@@ -2,7 +2,7 @@
 
 use sim::failure::Outcome;
 
-use crate::harness::unit::bench::{Bench, INIT, Tester, must, same, told};
+use crate::harness::unit::bench::{Bench, INIT, Tester, all_wait, must, same, told};
 use crate::harness::unit::leader::Settled;
 use crate::harness::unit::messages::{append, header, kind, mark, propose, put, vote};
 use crate::harness::unit::protocol::{ClientAnswer, Entry, Header, Input, Parts};
@@ -44,11 +44,10 @@ fn a_write_is_answered_when_it_is_applied(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     bench.taken(propose(1, header(), "k", "v"))?.ok();
     let mine = bench.settle()?;
-    must(
-        mine.told.is_empty(),
+    all_wait(
+        &mine.told,
         "a client was answered before its entry was committed",
         "entry 7 is on the leader's disk alone",
-        format!("{:?}", mine.told),
     )?;
     let after = bench.acknowledged(3, 7)?;
     same(
@@ -96,11 +95,10 @@ fn each_write_gets_its_own_answer(run: &mut Tester<'_>) -> Outcome {
         bench.taken(propose(number, Header { epoch, ..header() }, "k", &number.to_string()))?.ok();
     }
     let early = bench.settle()?;
-    must(
-        early.told.is_empty(),
+    all_wait(
+        &early.told,
         "a client was answered before its entry was committed",
         "no follower has acknowledged an entry",
-        format!("{:?}", early.told),
     )?;
     let first = bench.acknowledged(3, 8)?;
     same(
@@ -228,18 +226,16 @@ fn a_write_that_is_undecided_waits(run: &mut Tester<'_>) -> Outcome {
     bench.settle()?;
     bench.done(crate::harness::unit::messages::heartbeat(2, 7, INIT.0))?;
     let deposed = bench.settle()?;
-    must(
-        deposed.told.is_empty(),
+    all_wait(
+        &deposed.told,
         "a write was answered before its result was known",
         "entry 7 of term 6 is in the log, and no entry is applied at index 7",
-        format!("{:?}", deposed.told),
     )?;
     let early = bench.round(Input::Tick(1, deadline - 1))?;
-    must(
-        early.told.is_empty(),
+    all_wait(
+        &early.told,
         "a write was answered before its result was known",
         "its deadline has not passed",
-        format!("{:?}", early.told),
     )?;
     let late = bench.round(Input::Tick(1, deadline))?;
     let said = told(&late.told, 1).map(verdict);

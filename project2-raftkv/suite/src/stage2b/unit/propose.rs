@@ -2,7 +2,7 @@
 
 use sim::failure::Outcome;
 
-use crate::harness::unit::bench::{Bench, Tester, must, same};
+use crate::harness::unit::bench::{Bench, Tester, all_wait, must, same};
 use crate::harness::unit::messages::{header, kind, propose};
 use crate::harness::unit::protocol::{Header, Input, Parts};
 
@@ -49,11 +49,10 @@ fn a_write_is_not_answered_when_it_is_only_appended(run: &mut Tester<'_>) -> Out
     let mut bench = Bench::elected(run, 3)?;
     bench.taken(propose(1, header(), "k", "v"))?.ok();
     let told = bench.round(Input::Tick(1, 0))?.told;
-    must(
-        told.is_empty(),
+    all_wait(
+        &told,
         "a client was answered before its write was committed",
         "it was only appended to the leader's log",
-        format!("{told:?}"),
     )
 }
 

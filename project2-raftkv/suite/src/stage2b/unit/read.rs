@@ -4,7 +4,7 @@ use proto::eraftpb::MessageType;
 use proto::errorpb::NotLeader;
 use sim::failure::Outcome;
 
-use crate::harness::unit::bench::{Bench, Tester, must, same};
+use crate::harness::unit::bench::{Bench, Tester, all_wait, must, same, same_answers};
 use crate::harness::unit::messages::{
     header, heard, heartbeat, kind, of_kind, propose, read, region_error,
 };
@@ -25,11 +25,10 @@ fn a_read_is_granted_by_a_majority(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::leader(run, 3)?;
     bench.taken(read(1, header()))?.ok();
     let asked = bench.settle()?;
-    must(
-        asked.told.is_empty(),
+    all_wait(
+        &asked.told,
         "a read was granted without a confirmation",
         "no follower has responded since the read arrived",
-        format!("{:?}", asked.told),
     )?;
     let contexts = Bench::contexts(&asked.sent);
     must(
@@ -40,10 +39,10 @@ fn a_read_is_granted_by_a_majority(run: &mut Tester<'_>) -> Outcome {
     )?;
     bench.done(heard(2, 6, &contexts[contexts.len() - 1]))?;
     let after = bench.settle()?;
-    same(
+    same_answers(
         "a confirmed read was not granted",
         "peer 2 has responded, which makes a majority of three; the answers are",
-        &vec![(1, ClientAnswer::Granted(1, 6))],
+        &[(1, ClientAnswer::Granted(1, 6))],
         &after.told,
     )
 }
@@ -102,11 +101,10 @@ fn a_read_waits_until_its_index_is_applied(run: &mut Tester<'_>) -> Outcome {
         bench.done(heard(2, 6, context))?;
     }
     let confirmed = bench.persist_all()?;
-    must(
-        confirmed.told.is_empty(),
+    all_wait(
+        &confirmed.told,
         "a read was granted before the data was there",
         "its index is 7, and the applied index is 6",
-        format!("{:?}", confirmed.told),
     )?;
     bench.apply(handed.apply)?;
     let after = bench.round(Input::Applied(vec![(7, 6)]))?;
@@ -158,7 +156,7 @@ fn an_unconfirmed_read_times_out_without_a_leader_hint(run: &mut Tester<'_>) -> 
     let deadline = 5_000_000;
     bench.taken(Input::Read { number: 1, header: header(), deadline })?.ok();
     let early = bench.settle()?;
-    same("a read was answered too early", "no follower has responded", &Vec::new(), &early.told)?;
+    same_answers("a read was answered too early", "no follower has responded", &[], &early.told)?;
     let late = bench.round(Input::Tick(1, deadline))?;
     let said: Vec<_> = late
         .told
@@ -191,11 +189,10 @@ fn a_read_before_the_first_commit_is_retried(run: &mut Tester<'_>) -> Outcome {
     let mut bench = Bench::elected(run, 3)?;
     bench.taken(read(1, header()))?.ok();
     let early = bench.settle()?;
-    must(
-        early.told.is_empty(),
+    all_wait(
+        &early.told,
         "a read was granted too early",
         "the empty entry of term 6 is not committed",
-        format!("{:?}", early.told),
     )?;
     let mut after = bench.acknowledged(3, 6)?;
     // The next round requests the confirmation.
@@ -210,10 +207,10 @@ fn a_read_before_the_first_commit_is_retried(run: &mut Tester<'_>) -> Outcome {
     )?;
     bench.done(heard(2, 6, &contexts[contexts.len() - 1]))?;
     let granted = bench.settle()?.told;
-    same(
+    same_answers(
         "a waiting read was forgotten",
         "a majority has responded; the answers are",
-        &vec![(1, ClientAnswer::Granted(1, 6))],
+        &[(1, ClientAnswer::Granted(1, 6))],
         &granted,
     )
 }
@@ -240,10 +237,10 @@ fn a_confirmation_covers_earlier_reads(run: &mut Tester<'_>) -> Outcome {
     )?;
     bench.done(heard(2, 6, &contexts[contexts.len() - 1]))?;
     let granted = bench.settle()?.told;
-    same(
+    same_answers(
         "confirmed reads were not granted",
         "the second heartbeat was confirmed; the answers are",
-        &vec![(1, ClientAnswer::Granted(1, 6)), (2, ClientAnswer::Granted(1, 6))],
+        &[(1, ClientAnswer::Granted(1, 6)), (2, ClientAnswer::Granted(1, 6))],
         &granted,
     )
 }
@@ -264,10 +261,10 @@ fn a_confirmation_does_not_cover_later_reads(run: &mut Tester<'_>) -> Outcome {
     must(!first.is_empty(), "no request was sent", "a read waits", "no heartbeat with a context")?;
     bench.done(heard(2, 6, &first[first.len() - 1]))?;
     let granted = bench.settle()?.told;
-    same(
+    same_answers(
         "a read was granted by an older confirmation",
         "only the first of two heartbeats was confirmed; the answers are",
-        &vec![(1, ClientAnswer::Granted(1, 6))],
+        &[(1, ClientAnswer::Granted(1, 6))],
         &granted,
     )
 }
@@ -286,10 +283,10 @@ fn a_read_is_granted_for_the_region_in_its_header(run: &mut Tester<'_>) -> Outco
     bench.taken(read(2, header()))?.ok();
     let mut granted = bench.settle()?.told;
     granted.sort_by_key(|(number, _)| *number);
-    same(
+    same_answers(
         "reads were granted for the wrong regions",
         "read 1 was for region 2, read 2 for region 1; the answers are",
-        &vec![(1, ClientAnswer::Granted(2, 6)), (2, ClientAnswer::Granted(1, 6))],
+        &[(1, ClientAnswer::Granted(2, 6)), (2, ClientAnswer::Granted(1, 6))],
         &granted,
     )
 }
@@ -312,7 +309,7 @@ fn a_late_confirmation_does_not_cover_a_newer_read(run: &mut Tester<'_>) -> Outc
     bench.persist_all()?;
     ask(&mut bench, 2, u64::MAX)?;
     bench.done(late)?;
-    same(
+    same_answers(
         "a read was answered without a confirmation of its own",
         "read 1 expired, read 2 arrived, and then only read 1 was confirmed; the answers are",
         &Vec::new(),

@@ -194,12 +194,15 @@ struct Proposed {
     last: [u64; 2],
     /// Whether the client is answered before its deadline, and at it, after the peer is deposed.
     is_answered: [bool; 2],
+    /// True if the wait has ended before the deadline because the callback was dropped.
+    is_dropped: bool,
 }
 
 impl Proposed {
     fn show(&self) -> String {
         let answer = match self.is_answered {
             _ if self.refused.is_some() => "",
+            _ if self.is_dropped => "; its callback is dropped without an answer",
             [true, _] => "; its client is answered before the deadline",
             [false, true] => "; its client waits until the deadline",
             [false, false] => "; its client is not answered at the deadline",
@@ -283,18 +286,26 @@ fn propose(
     let refused = bench.taken(write(2, named.clone(), regions, DEADLINE))?.err();
     let has_answer = |told: &[(u32, ClientAnswer)]| told.iter().any(|(number, _)| *number == 2);
     let after = bench.round(Input::Tick(0, 0))?;
-    let mut is_answered = [has_answer(&after.told), true];
+    let mut early = after.told;
+    let mut is_answered_at_deadline = true;
     // A deadline counts only when the leadership has ended, and a single voter keeps it.
     if refused.is_none() && role.members > 1 {
         let story = bench.case();
         bench.done(heartbeat(2, role.term + 1, 0))?;
-        is_answered[0] |= has_answer(&bench.round(Input::Tick(1, DEADLINE - 1))?.told);
-        is_answered[1] = has_answer(&bench.round(Input::Tick(1, DEADLINE))?.told);
+        early.extend(bench.round(Input::Tick(1, DEADLINE - 1))?.told);
+        is_answered_at_deadline = has_answer(&bench.round(Input::Tick(1, DEADLINE))?.told);
         let end = "then:     n2 deposes the peer, and the write's deadline passes".into();
         bench.describe_case([story, vec![end]].concat());
     }
     let puts_in_tail = named.region == TAIL && !regions.is_empty();
-    Ok(Proposed { applies, puts_in_tail, refused, last: [before, after.last], is_answered })
+    Ok(Proposed {
+        applies,
+        puts_in_tail,
+        refused,
+        last: [before, after.last],
+        is_answered: [has_answer(&early), is_answered_at_deadline],
+        is_dropped: early.contains(&(2, ClientAnswer::Abandoned)),
+    })
 }
 
 // graded: 2B after 2B.propose, chapter-2b.md#proposals, since 0.1.20
