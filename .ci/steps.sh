@@ -207,7 +207,7 @@ starter.start() {
     cargo grade start "$mine" --own-raft
     (cd "$mine" && cargo fmt --all --check)
     rm -rf "$mine"
-    cargo grade start "$mine"
+    cargo grade start "$mine" --guided
     cd "$mine" || return
     if find target -name '*standalone*' -o -name '*raftcore*' | grep .; then fail 'it has builds of the solutions'; fi
     cargo grade list 1 2>&1 >/dev/null | tee "$logs/started.log"
@@ -258,6 +258,7 @@ walks.starters() { other_tests --tests starter:: -- --ignored --nocapture; }
 track.author() { cargo grade check --quick --own-raft; }
 track.grade() { cargo grade 2a 2b 2c 2e --own-raft; }
 track.servers() { cargo grade try 2c --own-raft; }
+track.routes() { other_tests --test class -- routes:: --ignored; }
 track.counts() {
     counts 3
     counts 4 --own-raft

@@ -78,7 +78,7 @@ jobs:
           taskkill //F //IM tinykv.exe || pkill tinykv
       - name: Make a starter, whose grader names the first task
         run: |
-          cargo grade start ../starter
+          cargo grade start ../starter --guided
           cd ../starter
           cargo grade >first.log || [ $? -eq 1 ]
           grep 'cargo grade hint' first.log

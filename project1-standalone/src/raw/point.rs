@@ -40,7 +40,8 @@ impl<S: Storage> RawApi<S> {
     /// write has succeeded. The storage gets the request's context.
     ///
     /// With `for_cas`, this put holds the key's latch until the write is done. So it cannot take
-    /// effect between the read and the write of a compare-and-swap.
+    /// effect between the read and the write of a compare-and-swap. The latch takes the user's key,
+    /// and not the stored one.
     ///
     /// # Errors
     /// An unknown column family, or an over-long key or value: `error`, and nothing is written. A

@@ -82,13 +82,13 @@ impl<S: Storage> Raft<S> {
 
     /// Handles a tick on a leader: sends heartbeats every `heartbeat_tick` ticks.
     ///
-    /// Each timer restarts when it expires. A node that has stepped down sends no heartbeats.
+    /// The heartbeat timer restarts when it expires. A node that has stepped down sends no heartbeats.
     ///
     /// # Write now, needed later (also graded)
     /// - 2X: If `Config::check_quorum` is set, the leader also checks that a quorum still answers
     ///   it. For that, it calls `hears_a_quorum` once every `election_tick` ticks (not randomized),
     ///   and becomes a follower if that returns false. Count those ticks in `election_elapsed`,
-    ///   which is a second timer.
+    ///   which is a second timer, and also restarts when it expires.
     pub(crate) fn tick_leader(&mut self) {
         // BEGIN SOLUTION 2AA.tick
         self.election_elapsed += 1;
@@ -225,6 +225,7 @@ impl<S: Storage> Raft<S> {
     ///
     /// The quorum decides the result from the answers in `votes`. Answers may arrive twice:
     /// only a voter's first answer counts. Do not store answers from nodes that are not members.
+    /// The members, this node included, are the keys of `progress`.
     pub(crate) fn record_vote(&mut self, from: u64, granted: bool) -> VoteResult {
         // BEGIN SOLUTION 2AA.campaign
         // A second guard: `step` refuses answers of nodes that are not members, and the quorum

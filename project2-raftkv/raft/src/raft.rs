@@ -236,7 +236,7 @@ impl<S: Storage> Raft<S> {
 
     /// Becomes the leader of the current term.
     ///
-    /// Clears the campaign's state and sends heartbeats at once.
+    /// Clears the campaign's state and sends heartbeats at once. Its `leader_id` is its own id.
     ///
     /// # Write now, needed later (also graded)
     /// - 2AB: `open_term` writes the first entry of the term later. For that, a new leader must set
