@@ -173,7 +173,8 @@ fn arrival(file: &Metadata) -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::from_secs(seconds) + Duration::from_nanos(nanos)
 }
 
-/// Returns the nearest equivalent on Windows: a copy is new there, but a moved file is not.
+/// Returns the nearest equivalent on Windows: a copy is new there, but a moved file is not. So the
+/// grader misses an old file that was moved over a source after plain `cargo` had built it.
 #[cfg(not(unix))]
 fn arrival(file: &Metadata) -> SystemTime {
     file.created().ok().max(file.modified().ok()).unwrap_or(SystemTime::UNIX_EPOCH)
