@@ -13,7 +13,6 @@ use serde::Deserialize;
 
 use super::rig::{Rig, TIMEOUT, field, free_addresses};
 use crate::grading::report::fit;
-use crate::grading::report::fit;
 use crate::grading::report::paint::Paint;
 use crate::grading::report::paint::say;
 use crate::model::checkpoint::Solved;
