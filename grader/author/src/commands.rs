@@ -247,11 +247,11 @@ fn similar(args: Similar, app: &App) -> Result<ExitCode> {
     let _ = std::fs::remove_dir_all(&scratch);
     let (found, remarks) = found?;
     if !remarks.unmerged.is_empty() {
-        say(&format!(
-            "warning: {} cannot be brought to this release, because {BASE} is missing or a merge fails: {}. If such work is of an older release, that release's given code may match.\n\n",
+        eprintln!(
+            "warning: {} cannot be brought to this release, because {BASE} is missing or a merge fails: {}. If such work is of an older release, that release's given code may match.\n",
             count(remarks.unmerged.len(), "submission"),
             remarks.unmerged.join("; ")
-        ));
+        );
     }
     for (checkpoint, names) in remarks.takers {
         say(&format!(

@@ -153,9 +153,13 @@ impl Results {
     ) -> Option<&'a Test> {
         // An upgrade may have removed the test, and a reset may have emptied the hole.
         let mut tests = self.open.iter().filter_map(|name| Some(course.test(name).ok()?.1));
-        tests.find(|test| {
-            holes.state(&test.after) != State::Unwritten || self.current(test).is_some()
-        })
+        let is_written = |id: &str| holes.state(id) != State::Unwritten;
+        // A test can also fail in an earlier hole, before it reaches its own.
+        let blames_earlier_hole = |test| {
+            let suspects = self.suspects(course, holes, test);
+            self.current(test).is_some() && suspects.iter().any(|hole| is_written(&hole.id))
+        };
+        tests.find(|test| is_written(&test.after) || blames_earlier_hole(*test))
     }
 
     /// Returns a test's result, unless the sources have changed since its run.

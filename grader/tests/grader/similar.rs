@@ -38,6 +38,7 @@ fn a_renamed_copy_is_found_and_common_code_is_ignored() {
     let ran = course.grade(&["similar", "class", "--out", "page.html", "--json", "out.json"]);
     ran.ends(0).says("ada bob kv/src/lib.rs").says("It does not show which text came first");
     assert!(!ran.out.contains("cyd"), "{}", ran.out);
+    ran.complains("ada; bob; cyd. If such work is of an older release");
     let page = course.read("page.html");
     assert!(page.contains("ada and bob") && page.contains("let mut total"), "{page}");
     assert!(course.read("out.json").contains(r#""with": "bob""#));

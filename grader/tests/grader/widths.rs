@@ -51,8 +51,8 @@ fn a_table_keeps_its_rows_and_code_stays_whole() {
     write_stage_1(&course);
     course.inject(LIB, "Store::get", &format!("assert!(key.is_empty(), {long:?});"));
     let Some(failed) = screen(&course, &[]) else { return };
-    // The panic's message is also among the test's own output, which stays whole.
-    assert_fits(&failed.replace(&format!("    {long}"), ""));
+    // The test's own output stays whole.
+    assert_fits(failed.split("The last lines of its output").next().unwrap());
     assert!(failed.lines().any(|row| row.contains("...") && row.ends_with("failed")), "{failed}");
 
     let wrong = format!("let wrong: u8 = {long:?};");

@@ -221,5 +221,6 @@ fn work_arrives_the_same_on_every_route() {
     }
     fs::rename(download.join("plain-src"), folders.join("cy")).unwrap();
     let compared = grade(&clone().root, &["similar", folders.to_str().unwrap()]);
-    compared.ends(0).says("no pair shares enough code").says("or a merge fails: cy.");
+    compared.ends(0).says("no pair shares enough code");
+    assert!(compared.err.contains("or a merge fails: cy."), "{}", compared.err);
 }

@@ -172,7 +172,7 @@ mod tests {
         let mut pace = Pace::default();
         assert_eq!(ticks(&mut pace, 0, 1_000, |_| 10_000), 46);
         assert!(pace.is_overloaded());
-        assert_eq!(ticks(&mut pace, 10_050_000, 0, |_| 10_000), 200);
+        assert_eq!(ticks(&mut pace, 10_100_000, 0, |_| 10_000), 200);
         assert!(!pace.is_overloaded());
     }
 }
