@@ -22,7 +22,6 @@ use super::manual::Word;
 use super::plan::Row;
 use super::situation::{Situation, Work};
 use crate::roster::sheet::number;
-use crate::sum;
 
 /// The past of one student's cell.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -82,7 +81,6 @@ impl History {
     /// Moves on to the report that shows `now`. Returns a reason for a review for each decision
     /// that no longer fits. Each reason says what has changed, and how to end the review.
     pub fn check(&mut self, row: &Row<'_>, now: Situation, cell: Cell) -> Vec<String> {
-        let now = Situation { total: now.number.and(cell.total).map(sum::round), ..now };
         self.follow(row, &now);
         let returned_work = self.follow_scores(row, &now);
         let then = self.settled.as_ref().unwrap_or(&now);

@@ -21,7 +21,7 @@ pub(super) struct Situation {
     pub group: String,
     /// The tests' points less the late days, in the column's points, if the work is graded.
     pub number: Option<f64>,
-    /// The same with all points by hand. Reports before 0.1.21 did not save it.
+    /// The same with the added points. Reports before 0.1.21 did not save it.
     pub total: Option<f64>,
     pub typed_days: Option<f64>,
     /// The mark in the export, [made plain](plain).
@@ -75,6 +75,7 @@ impl Plan<'_> {
         };
         let kept_percent = 100.0 - self.deduction(row.late_days.unwrap_or(0.0));
         let number = (record.points + record.extra) * kept_percent / 100.0 * self.factor();
+        let added: f64 = row.added.iter().map(|added| added.points).sum();
         let is_graded = sources.is_some() && record.result == GradingResult::Graded;
         let version = tracks::version(&record.conditions).to_owned();
         let work = match stale {
@@ -90,7 +91,7 @@ impl Plan<'_> {
             doubts: row.entry.flags.clone(),
             group,
             number: is_graded.then(|| sum::round(number)),
-            total: None,
+            total: is_graded.then(|| sum::round((number + added).max(0.0))),
             typed_days: row.typed_days,
             mark: row.mark.as_deref().map(plain),
         }

@@ -68,13 +68,14 @@ fn another_kind_of_export_does_not_erase_the_platforms_lateness() {
 }
 
 #[test]
-fn a_group_whose_column_has_vanished_needs_review() {
+fn a_group_whose_cells_have_vanished_needs_review() {
     let program = Program::new();
     let mut folder = Folder::new(&program);
     folder.files.clear();
     let folder = folder.with("download/red/kv/src/lib.rs", "// Full\n");
     let graded = folder.with("export.csv", "id,group\nada,red\nbo,red\n").gives("", ["80.00"; 2]);
-    let ungrouped = graded.with("export.csv", "id\nada\nbo\n").gives("--no-grading", ["", ""]);
+    let ungrouped =
+        graded.with("export.csv", "id,group\nada,\nbo,\n").gives("--no-grading", ["", ""]);
 
     let alone = ungrouped.with("export.csv", "id,group\nada,red\nbo,\n");
     alone.with("download/bo/kv/src/lib.rs", "// Partial\n").gives("", ["80.00", "36.00"]);

@@ -199,6 +199,11 @@ impl<'a> Instructor<'a> {
         if matches!(run, Run::Only(_)) && self.model.is_of_older_version(&self.facts.class) {
             run = Run::Grade;
         }
+        // Grading one section removes the records of the others, so they are graded again.
+        let record = |at: usize| format!("submissions/{}/score.json", NAMES[at]);
+        if self.facts.class.listed().any(|at| !self.report.contains_key(&record(at))) {
+            run = Run::Grade;
+        }
         // On a cluster, the joined report only gets points by hand. The shards get everything.
         if let Some(shards) = &self.shards
             && (run != Run::Upload || shards.class.as_ref() != Some(&self.facts.class))
