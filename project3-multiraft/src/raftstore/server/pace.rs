@@ -20,12 +20,13 @@ use raftkv::server::TICK;
 pub const WAY_OUT_OF_OVERLOAD: &str = "it recovers by itself when its idle regions sleep. If this \
     lasts, use a release build, give the store more cores, or add stores";
 
-/// The time between two ticks as a multiple of a tick's duration, if all regions sleep.
-const ASLEEP_TICK_GAP_FACTOR: u64 = 4;
+/// The time between two ticks as a multiple of a tick's duration, if all regions sleep. Three stores
+/// on one core then leave most of it to their clients.
+const ASLEEP_TICK_GAP_FACTOR: u64 = 8;
 
 /// The same if all regions are awake. Their messages cost several times as much as the tick, and
 /// other stores may share the core. The number comes from trials with three stores on one core.
-const AWAKE_TICK_GAP_FACTOR: u64 = 24;
+const AWAKE_TICK_GAP_FACTOR: u64 = 32;
 
 /// A tick is slow if the next one must wait for longer than this.
 const MAX_USUAL_DELAY: Micros = 2 * TICK;
@@ -153,7 +154,7 @@ mod tests {
     fn waits_among_cheap_ticks_cost_no_tick() {
         for waits_in_a_row in 1..8 {
             let mut pace = Pace::default();
-            let took = |tick| if tick % 8 < waits_in_a_row { 30_500 } else { 500 };
+            let took = |tick| if tick % 8 < waits_in_a_row { 30_300 } else { 300 };
             assert_eq!(ticks(&mut pace, 0, 1_000, took), 200, "{waits_in_a_row} waits in a row");
         }
     }
@@ -170,9 +171,9 @@ mod tests {
     #[test]
     fn an_overload_ends_when_the_regions_sleep() {
         let mut pace = Pace::default();
-        assert_eq!(ticks(&mut pace, 0, 1_000, |_| 10_000), 46);
+        assert_eq!(ticks(&mut pace, 0, 1_000, |_| 6_000), 56);
         assert!(pace.is_overloaded());
-        assert_eq!(ticks(&mut pace, 10_100_000, 0, |_| 10_000), 200);
+        assert_eq!(ticks(&mut pace, 10_200_000, 0, |_| 6_000), 200);
         assert!(!pace.is_overloaded());
     }
 }
