@@ -199,9 +199,9 @@ impl<'a> Instructor<'a> {
         if matches!(run, Run::Only(_)) && self.model.is_of_older_version(&self.facts.class) {
             run = Run::Grade;
         }
-        // Grading one section removes the records of the others, so they are graded again.
-        let record = |at: usize| format!("submissions/{}/score.json", NAMES[at]);
-        if self.facts.class.listed().any(|at| !self.report.contains_key(&record(at))) {
+        // `--no-grading` knows only the students of the last report, and asks to grade the others.
+        let last_upload = tree::text(&self.report, "roster.csv").unwrap_or_default();
+        if last_upload.lines().skip(2).count() < self.facts.class.listed().count() {
             run = Run::Grade;
         }
         // On a cluster, the joined report only gets points by hand. The shards get everything.
