@@ -5,7 +5,8 @@
 //!
 //! - Sources of student packages: the solutions are [cut](grader::generate::cut). The crate's root
 //!   gets the function `hole` and the few `allow`s that cut code needs.
-//! - The [guides] of the first stages, or of all, go into the documentation of their holes.
+//! - The [guides](show_guides) of the first stages, or of all, go into the documentation of their
+//!   holes.
 //! - Files that only authors need are left out, and so are projects without a graded stage. The
 //!   workspace's manifest, its lock file and the book's summaries are changed accordingly.
 //! - [Private tests](private_tests) are left out.
