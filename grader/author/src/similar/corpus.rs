@@ -164,7 +164,7 @@ pub fn read(
     Ok(with_checkpoints(workspace, course, class, others, &[])?.0)
 }
 
-/// What an instructor must know about the submissions to read the comparison.
+/// The facts about the submissions that an instructor needs to read the comparison.
 #[derive(Default)]
 pub(crate) struct Remarks {
     /// The names of the submissions that took each checkpoint.

@@ -228,7 +228,7 @@ fn outdated_mark(then: &Situation, now: &Situation) -> Option<String> {
     })
 }
 
-/// Explains missing work if a group's files used to count.
+/// Explains missing work if an earlier report gave the student a group's files.
 fn lost_group(row: &Row<'_>, then: &Situation, now: &Situation) -> Option<String> {
     let had_files = !then.group.is_empty() && !then.work.upload.is_empty();
     (had_files && row.is_missing()).then(|| format!(

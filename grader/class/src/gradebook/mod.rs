@@ -141,7 +141,7 @@ pub(crate) struct Gradebook {
     turns: BTreeMap<String, u64>,
     /// The students of overrides who have left the roster, as the table names them.
     departed: BTreeSet<String>,
-    /// What was last typed for the students that the present roster lacks, by id.
+    /// The last typed cells and rows of the students that the present roster lacks, by id.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     unlisted: BTreeMap<String, Typed>,
     /// True if an earlier roster had the column `late days`, and the present one lacks it. Canvas's

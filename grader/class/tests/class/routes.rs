@@ -34,7 +34,7 @@ const NEW_MODULE: &str = "project1-standalone/src/raw/mine.rs";
 /// A given file whose code has changed since 0.1.19.
 const CHANGED_FILE: &str = "project1-standalone/src/engine/snapshot.rs";
 
-/// The body of each hole that a student has written.
+/// The body of each hole that a student has written. It is only a marker, and is never compiled.
 const WORK: &str = "todo!(\"my own design\")";
 
 fn clone() -> Workspace {

@@ -2,7 +2,7 @@
 //!
 //! A silent store may only be restarting, so it counts as lost only after half an hour. A leaving
 //! store may still work, so the replica checker waits for its learners. But if a store is both, its
-//! peers are *abandoned*: they will not catch up, and nobody wants them to.
+//! peers are *abandoned*: they will not catch up, and are no longer needed.
 //!
 //! | what would wait for an abandoned peer | what happens instead |
 //! |---|---|
