@@ -248,7 +248,9 @@ fn similar(args: Similar, app: &App) -> Result<ExitCode> {
     let (found, remarks) = found?;
     if !remarks.unmerged.is_empty() {
         eprintln!(
-            "warning: {} cannot be brought to this release, because {BASE} is missing or a merge fails: {}. If such work is of an older release, that release's given code may match.\n",
+            "warning: {} cannot be brought to this release, because {BASE} is missing or a merge \
+             fails: {}. If such work is of an older release, that release's given code may \
+             match.\n",
             count(remarks.unmerged.len(), "submission"),
             remarks.unmerged.join("; ")
         );

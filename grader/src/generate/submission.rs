@@ -65,7 +65,8 @@ pub fn prepare(
     }
     ensure!(
         !present.is_empty(),
-        "{} is not a submission: it has no source of any project crate\nName the folder that contains the project folders, such as `project1-standalone`.",
+        "{} is not a submission: it has no source of any project crate\nName the folder that \
+         contains the project folders, such as `project1-standalone`.",
         submission.display()
     );
     let is_present = |path: &str| present.iter().any(|source| path.starts_with(source));

@@ -106,7 +106,8 @@ impl History {
         let when =
             if dated.upload.is_empty() { "before any work had arrived" } else { "for other work" };
         Some(format!(
-            "the work is now {}, but the {days} in its `late days` was typed {when}; correct that cell, or accept the score anew",
+            "the work is now {}, but the {days} in its `late days` was typed {when}; correct that \
+             cell, or accept the score anew",
             now.work.upload
         ))
     }
@@ -126,7 +127,9 @@ impl History {
                 && is_open
             {
                 return Some(format!(
-                    "earlier work is back: {}, with the score {number:.2}. It had been replaced by {}, with {higher:.2}; if that work counts, put it into the download again",
+                    "earlier work is back: {}, with the score {number:.2}. It had been replaced \
+                     by {}, with {higher:.2}; if that work counts, put it into the download \
+                     again",
                     now.work.upload, last.work.upload
                 ));
             }
@@ -209,7 +212,8 @@ fn outdated_override(
         (number > set + 0.005).then(|| format!("the grader's score has become {number:.2}"))?
     };
     let next = if row.is_shared {
-        "its row for --override is for the whole group, so edit its reason if it holds for all members, or else replace it with rows for those members to whom it applies"
+        "its row for --override is for the whole group, so edit its reason if it holds for all \
+         members, or else replace it with rows for those members to whom it applies"
     } else {
         "delete its row for --override, or edit its reason if it still holds"
     };
@@ -232,7 +236,8 @@ fn outdated_mark(then: &Situation, now: &Situation) -> Option<String> {
 fn lost_group(row: &Row<'_>, then: &Situation, now: &Situation) -> Option<String> {
     let had_files = !then.group.is_empty() && !then.work.upload.is_empty();
     (had_files && row.is_missing()).then(|| format!(
-        "it had the files of the group {}; check the roster's column `group`, and that {} is in the download",
+        "it had the files of the group {}; check the roster's column `group`, and that {} is in \
+         the download",
         now.group, then.work.upload
     ))
 }

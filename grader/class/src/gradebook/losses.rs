@@ -116,10 +116,13 @@ fn describe(place: &Place, lost: &str) -> String {
             "the roster lacks the `{title}` that the earlier one had: {lost}; copy that column into the new export. To drop days, type 0, or leave the whole column empty"
         ),
         Place::Groups => format!(
-            "the roster lacks the column `group` that the earlier one had: {lost}; copy that column into the new export. To drop the groups, leave the column empty"
+            "the roster lacks the column `group` that the earlier one had: {lost}; copy that \
+             column into the new export. To drop the groups, leave the column empty"
         ),
         Place::Scale(table, [then, now]) => format!(
-            "the column's maximum is now {now}, but rows of {table} were written for {then}: {lost}; convert their points, or edit their reason if the points still hold. Then pass the table to --add"
+            "the column's maximum is now {now}, but rows of {table} were written for {then}: \
+             {lost}; convert their points, or edit their reason if the points still hold. Then \
+             pass the table to --add"
         ),
         Place::Table(kind, table) => {
             let next = match kind {

@@ -297,7 +297,9 @@ impl Layout {
         }
         if !possible_tasks.is_empty() {
             found.flags.push(format!(
-                "a file has the name of a file with holes, but its content does not show its place: {}. It may not have been graded; please hand in the zip of `cargo grade pack`",
+                "a file has the name of a file with holes, but its content does not show its \
+                 place: {}. It may not have been graded; please hand in the zip of `cargo grade \
+                 pack`",
                 some(&possible_tasks)
             ));
         }

@@ -76,7 +76,8 @@ impl Context<'_> {
         let mut text = self.paint.open(format!("blocked: {}", test.name)) + "\n\n";
         text += &self.row("rule", &test.rule);
         let why = format!(
-            "your code has reached {}, a later hole that is not written yet. The reference passes this test without it",
+            "your code has reached {}, a later hole that is not written yet. The reference passes \
+             this test without it",
             reached.id
         );
         text += &self.row("why", &why);

@@ -113,7 +113,8 @@ pub(super) fn choose(new: &Base, mine: &Files) -> Result<Taken> {
     }
     ensure!(
         !taken.is_empty(),
-        "this starter solves no hole, so it is not a checkpoint; `cargo grade handout DIR --checkpoint STAGE --guided` makes one"
+        "this starter solves no hole, so it is not a checkpoint; `cargo grade handout DIR \
+         --checkpoint STAGE --guided` makes one"
     );
     Ok(taken)
 }
