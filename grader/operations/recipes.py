@@ -159,6 +159,48 @@ def a_backup_of_the_whole_cluster_is_restored(cluster):
 
 
 @recipe
+def a_clone_is_independent_of_its_original(cluster):
+    cluster.create()
+    write(cluster, "common")
+    cluster.stop()
+    with Cluster(cluster.binary, cluster.root / "clone") as clone:
+        clone.stores = [Server(clone, "store") for _ in cluster.stores]
+        for original, copy in zip(cluster.members(), clone.members()):
+            shutil.copytree(original.data, copy.data)
+            copy.start()
+        cluster.start()
+        expect_value(clone, "common")
+        write(clone, "clone")
+        expect_value(cluster, "common")
+        write(cluster, "original")
+        expect_value(clone, "clone")
+        clone.health(HEALTHY)
+
+
+@recipe
+def only_the_dead_copy_of_a_region_can_be_removed(cluster):
+    cluster.create()
+    write(cluster, "kept")
+    dead, running, _ = cluster.stores
+    dead.kill()
+    time.sleep(int(re.search(r"Wait (\d+) seconds after any store", MANUAL)[1]))
+    region = str(min(cluster.region_ids()))
+    refused = cluster.run(*cluster.ctl_args(), "remove-peer", region, running.id)
+    expect(refused.returncode == 1, f"a needed copy was removed: {refused.stdout}")
+    cluster.ctl("remove-peer", region, dead.id)
+
+    def stores():
+        row = re.search(rf"^region {region} .*", cluster.ctl("region"), re.M)[0]
+        return re.findall(r"on store (\d+)", row)
+
+    wait("the removal", lambda: dead.id not in stores())
+    new = Server(cluster, "store")
+    new.start()
+    wait("a new copy", lambda: new.id in stores())
+    expect_value(cluster, "kept")
+
+
+@recipe
 def an_older_release_is_upgraded_and_restarted_store_by_store(cluster):
     released = REPOSITORY / "grader/interop/tests/released/b1f549f/cluster-stopped.tar.gz"
     with tarfile.open(released) as archive:
