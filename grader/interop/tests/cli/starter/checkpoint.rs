@@ -14,7 +14,7 @@ use super::solving::{Starter, reference, said};
 const SETUP: &str = include_str!("../../../../../docs/src/setup.md");
 const ENDING: &str = include_str!("../../../../../docs/src/ending.md");
 
-const START: &str = "start ../transactions --checkpoint 4a";
+const START: &str = "start ../transactions --checkpoint 4a --guided";
 const VIVA: &str = "viva ../transactions --seed 7";
 
 const SOLVED: &str = "stages 1, 2AA, 2AB, 2AC, 2B, 2CA, 2CB, 3A, 3B and 3C";
@@ -101,7 +101,7 @@ impl Walk {
     }
 
     fn is_asked_about_project_4(&self) {
-        has(ENDING, &[&format!("`cargo grade {VIVA}`")]);
+        has(ENDING, &[&format!("`cargo grade {}`", VIVA.replace("transactions", "starter"))]);
         let sheet = run(in_clone(), &self.beside, VIVA, 0);
         has(&sheet, &["Questions for transactions", "\n1. ", "\n2. ", "\n3. ", "(project4-txn/"]);
         for foreign in ["SOLUTION", "(project1", "(project2", "(project3"] {
