@@ -4,10 +4,10 @@
 //! store may still work, so the replica checker waits for its learners. But if a store is both, its
 //! peers are *abandoned*: they will not catch up, and are no longer needed.
 //!
-//! | what would wait for an abandoned peer | what happens instead |
+//! | what would wait for an abandoned peer | what the next tick does |
 //! |---|---|
-//! | an operator that adds it, promotes it or makes it the leader | the operator is cancelled |
-//! | the checker, if the peer is a learner | the learner is removed |
+//! | an operator that adds it, promotes it or makes it the leader | cancels the operator |
+//! | the checker, if the peer is a learner | removes the learner |
 //!
 //! A removal needs no answer from its peer, so it never waits. An abandoned voter stays until the
 //! checker has replaced it, because the store may return, and the administrator may keep it after all.
@@ -16,6 +16,7 @@ use proto::metapb::StoreState;
 
 use super::Cluster;
 use crate::scheduler::Millis;
+use crate::scheduler::operator::{Operator, Status};
 use crate::scheduler::proposal::{Change, Kind, Proposal};
 use crate::scheduler::region::{RegionInfo, is_voter};
 use crate::scheduler::step::Step;
@@ -26,9 +27,20 @@ use crate::scheduler::store::{Health, StoreInfo};
 const MAX_UNREACHABLE_SECONDS: u64 = 60;
 
 impl Cluster {
-    /// Returns true if a remaining step of the region's operator needs an abandoned peer.
-    pub(super) fn awaits_abandoned_peer(&self, region: &RegionInfo, now: Millis) -> bool {
-        let Some(operator) = self.operators.get(region.id()) else { return false };
+    /// Cancels each operator that would wait for an abandoned peer.
+    pub(super) fn cancel_abandoned_operators(&mut self, now: Millis) {
+        let waits = |operator: &&Operator| self.awaits_abandoned_peer(operator, now);
+        let regions: Vec<u64> =
+            self.operators.running().filter(waits).map(|operator| operator.region).collect();
+        for region in regions {
+            let reason = "the new store is silent, and is being removed";
+            self.operators.end(region, Status::Cancel, reason, now);
+        }
+    }
+
+    /// Returns true if a remaining step of the operator needs an abandoned peer.
+    fn awaits_abandoned_peer(&self, operator: &Operator, now: Millis) -> bool {
+        let Some(region) = self.regions.get(operator.region) else { return false };
         operator.steps.iter().skip(operator.at).any(|step| match step {
             Step::AddLearner { store, .. }
             | Step::AddPeer { store, .. }

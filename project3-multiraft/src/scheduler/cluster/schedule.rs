@@ -42,6 +42,7 @@ impl Cluster {
         }
         self.tick_restart(now);
         self.remove_empty_stores();
+        self.cancel_abandoned_operators(now);
         self.push(now);
         if self.has_tail() && self.is_prepared(now) {
             self.relieve_short_stores(now);
@@ -254,9 +255,6 @@ impl Cluster {
                 };
                 if into.is_some_and(|store| self.is_lost(store, now)) {
                     self.operators.end(region, Status::Cancel, "the new store is lost", now);
-                } else if self.awaits_abandoned_peer(info, now) {
-                    let reason = "the new store is silent, and is being removed";
-                    self.operators.end(region, Status::Cancel, reason, now);
                 } else if self.takes_majority(info, &[step], now) {
                     self.operators.end(region, Status::Cancel, NO_MAJORITY, now);
                 } else {

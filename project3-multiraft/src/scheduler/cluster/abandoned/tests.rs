@@ -94,14 +94,14 @@ fn a_removed_store_that_only_the_scheduler_hears_loses_its_learners() {
 }
 
 #[test]
-fn an_abandoned_voter_gets_no_leadership_and_stays_until_it_is_replaced() {
+fn an_abandoned_voter_holds_up_no_transfer_and_stays_until_it_is_replaced() {
     let config = Config { leader_schedule_limit: 0, ..Config::default() };
     let Some(mut world) = World::new(config) else { return };
     world.cluster.remove_store(3).unwrap();
     run(&mut world, &[1, 2], 30);
-    // A refusal is as good as a cancelled operator.
-    let _ = world.cluster.admin(1_000, vec![Change::Transfer { to: 3 }], world.now);
-    run(&mut world, &[1, 2], 3);
-    assert_eq!(world.leaders(), [ALL, 0, 0]);
     assert_eq!(world.peers(3), ALL);
+    world.cluster.admin(1_000, vec![Change::Transfer { to: 3 }], world.now).unwrap();
+    assert!(world.cluster.operators.get(1_000).is_some());
+    world.cluster.tick(world.now);
+    assert!(world.cluster.operators.get(1_000).is_none());
 }
