@@ -28,8 +28,11 @@ const ASLEEP_TICK_GAP_FACTOR: u64 = 8;
 /// other stores may share the core. The number comes from trials with three stores on one core.
 const AWAKE_TICK_GAP_FACTOR: u64 = 32;
 
-/// A tick is slow if the next one must wait for longer than this.
+/// A tick is slow if its awake regions delay the next one for longer than this.
 const MAX_USUAL_DELAY: Micros = 2 * TICK;
+
+/// A tick is also slow if it costs more than this, even if all regions sleep.
+const MAX_USUAL_COST: Micros = TICK / 2;
 
 /// A store is overloaded when all its ticks have been slow for this time.
 const OVERLOAD_DELAY: Micros = 1_000_000;
@@ -103,11 +106,12 @@ impl Pace {
     pub(super) fn record(&mut self, Tick { began, took, regions, awake_regions: awake }: Tick) {
         let cost = self.cost(took);
         let awake_cost = cost * awake as u64 / regions.max(1) as u64;
-        let delay = ASLEEP_TICK_GAP_FACTOR * cost
-            + (AWAKE_TICK_GAP_FACTOR - ASLEEP_TICK_GAP_FACTOR) * awake_cost;
+        let awake_delay = AWAKE_TICK_GAP_FACTOR * awake_cost;
+        let delay = awake_delay + ASLEEP_TICK_GAP_FACTOR * cost.saturating_sub(awake_cost);
         self.next_tick = began + delay;
 
-        self.slow_since = (delay > MAX_USUAL_DELAY).then(|| self.slow_since.unwrap_or(began));
+        let is_slow = awake_delay > MAX_USUAL_DELAY || cost > MAX_USUAL_COST;
+        self.slow_since = is_slow.then(|| self.slow_since.unwrap_or(began));
         self.is_overloaded = self.slow_since.is_some_and(|since| began - since >= OVERLOAD_DELAY);
         if self.is_overloaded && began >= self.next_warning {
             self.next_warning = began + WARNING_INTERVAL;
@@ -175,5 +179,17 @@ mod tests {
         assert!(pace.is_overloaded());
         assert_eq!(ticks(&mut pace, 10_200_000, 0, |_| 6_000), 200);
         assert!(!pace.is_overloaded());
+    }
+
+    /// Ten thousand sleeping regions take 15 ms on a slow core, and nothing is wrong with them.
+    #[test]
+    fn sleeping_regions_are_an_overload_only_if_they_take_half_a_tick() {
+        for (took, is_overloaded) in [(15_000, false), (30_000, true)] {
+            let mut pace = Pace::default();
+            ticks(&mut pace, 0, 1_000, |_| took);
+            assert!(pace.is_overloaded());
+            ticks(&mut pace, 10_000_000, 0, |_| took);
+            assert_eq!(pace.is_overloaded(), is_overloaded, "{took} µs");
+        }
     }
 }
