@@ -11,8 +11,8 @@ use tempfile::TempDir;
 use tikv_client::{KvPair, RawClient, Snapshot, TransactionClient, TransactionOptions};
 
 const FORMAT_1: [&str; 2] = ["b1f549f", "41ba338"];
-const FORMAT_2: [&str; 7] =
-    ["2695d07", "adadcee1", "fafe28be", "c58a6ad5", "4e092756", "9162040c", "1633b413"];
+const FORMAT_2: [&str; 8] =
+    ["2695d07", "adadcee1", "fafe28be", "c58a6ad5", "4e092756", "9162040c", "1633b413", "127f1f2b"];
 
 fn unpack(name: &str) -> TempDir {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name);
