@@ -304,3 +304,83 @@ fn a_step_is_checked_again_when_it_is_ordered() {
         assert_eq!(ended.status, if is_safe { Status::Success } else { Status::Cancel });
     }
 }
+
+/// Begins a move from the last voter to a spare store, and returns both stores.
+fn begin_move(voters: &[State]) -> (Group, u64, u64) {
+    let case = Case { wanted: voters.len(), voters: voters.to_vec(), learner: None, spares: 1 };
+    let mut group = Group::new(&case);
+    let from = voters.len() as u64;
+    let to = from + 1;
+    group.scheduler.admin(REGION, vec![Change::Move { from, to }], group.now).unwrap();
+    (group, from, to)
+}
+
+/// Obeys all orders, and returns the number of voters after each.
+fn voter_counts(group: &mut Group) -> Vec<usize> {
+    std::iter::from_fn(|| group.obey().then(|| group.voters().len())).collect()
+}
+
+#[test]
+fn only_a_dead_voter_leaves_before_its_replacement_gets_a_vote() {
+    // The voters at first, the old and the new peer after the copy, and the counts.
+    for (voters, old, new, counts) in [
+        (vec![Healthy, Healthy, Lost], Lost, Healthy, vec![3, 2, 3]),
+        (vec![Healthy, Healthy, Leaving], Down, Healthy, vec![3, 2, 3]),
+        (vec![Healthy, Healthy, Healthy, Lost, Lost], Lost, Healthy, vec![5, 4, 5]),
+        // The old peer works, or may be restarting.
+        (vec![Healthy, Healthy, Healthy], Healthy, Healthy, vec![3, 4, 3]),
+        (vec![Healthy, Healthy, Leaving], Leaving, Healthy, vec![3, 4, 3]),
+        (vec![Healthy, Healthy, Leaving], Pending, Healthy, vec![3, 4, 3]),
+        (vec![Healthy, Healthy, Down], Down, Healthy, vec![3, 4, 3]),
+        (vec![Healthy, Leaving], Down, Healthy, vec![2, 3, 2]),
+        // The new peer cannot take its place.
+        (vec![Healthy, Healthy, Lost], Lost, Down, vec![3]),
+    ] {
+        let (mut group, from, to) = begin_move(&voters);
+        group.states.extend([(from, old), (to, new)]);
+        assert_eq!(voter_counts(&mut group), counts, "{voters:?}, from {old:?} to {new:?}");
+    }
+}
+
+#[test]
+fn a_dead_voter_stays_if_its_replacement_has_fallen_behind_again() {
+    let (mut group, from, to) = begin_move(&[Healthy, Healthy, Leaving]);
+    assert!(group.obey());
+    // The order for the promotion is lost.
+    group.scheduler.take_outbox();
+    group.states.extend([(from, Down), (to, Pending)]);
+    group.report();
+    assert!(!group.obey());
+}
+
+#[test]
+fn a_leader_that_dies_during_its_move_needs_no_transfer() {
+    let voters = vec![Leaving, Healthy, Healthy];
+    let mut group = Group::new(&Case { wanted: 3, voters, learner: None, spares: 2 });
+    let moves = vec![Change::Move { from: 1, to: 4 }, Change::Move { from: 3, to: 5 }];
+    group.scheduler.admin(REGION, moves, group.now).unwrap();
+    group.states.insert(1, Down);
+    group.leader = 2;
+    group.term += 1;
+    // The second move keeps its order.
+    assert_eq!(voter_counts(&mut group), [3, 2, 3, 3, 4, 3]);
+    assert_eq!(group.leader, 2);
+    assert_eq!(group.scheduler.operators().history().last().unwrap().status, Status::Success);
+}
+
+#[test]
+fn a_promotion_that_overtakes_the_early_removal_still_ends_the_repair() {
+    let (mut group, from, _) = begin_move(&[Healthy, Healthy, Leaving]);
+    assert!(group.obey());
+    let promotion = group.scheduler.take_outbox().orders.pop().unwrap();
+    group.states.insert(from, Down);
+    group.report();
+    // The leader will refuse the removal, because of its epoch.
+    let removal = group.scheduler.take_outbox().orders.pop().unwrap();
+    assert_eq!(removal.change_peer.unwrap().change_type(), ConfChangeType::RemoveNode);
+    group.carry_out(&promotion);
+    group.report();
+    group.scheduler.tick(group.now);
+    assert_eq!(voter_counts(&mut group), [3]);
+    assert_eq!(group.voters(), [Healthy; 3]);
+}

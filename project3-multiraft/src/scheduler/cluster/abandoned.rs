@@ -85,7 +85,7 @@ impl Cluster {
     }
 }
 
-fn is_leaving(store: &StoreInfo) -> bool {
+pub(super) fn is_leaving(store: &StoreInfo) -> bool {
     store.store.state() == StoreState::Offline
 }
 

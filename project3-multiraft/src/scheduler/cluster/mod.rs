@@ -5,7 +5,7 @@
 //! half done. For example, checking the epoch of a heartbeat and updating the map are one step.
 //!
 //! The methods are grouped by file: `stores` (also ids and timestamps), `regions`, `split`,
-//! `schedule`, `majority`, `abandoned`, `admin`, `gc` and `restart`.
+//! `schedule`, `majority`, `abandoned`, `replacement`, `admin`, `gc` and `restart`.
 
 mod abandoned;
 mod admin;
@@ -14,6 +14,7 @@ mod invariants;
 mod majority;
 mod presplit;
 mod regions;
+mod replacement;
 mod restart;
 mod schedule;
 mod split;

@@ -5,6 +5,7 @@
 //! stores.
 //!
 //! `majority` decides which steps are safe, and `abandoned` which are not worth waiting for.
+//! `replacement` reorders the steps that replace a dead voter.
 
 use prost::Message as _;
 use proto::metapb::StoreState;
@@ -255,6 +256,10 @@ impl Cluster {
                 };
                 if into.is_some_and(|store| self.is_lost(store, now)) {
                     self.operators.end(region, Status::Cancel, "the new store is lost", now);
+                } else if let Some(steps) = self.steps_with_early_removal(info, now) {
+                    self.operators.get_mut(region).expect("it has just advanced").steps = steps;
+                    // The removal needs the same checks as any other step.
+                    self.dispatch(region, now);
                 } else if self.takes_majority(info, &[step], now) {
                     self.operators.end(region, Status::Cancel, NO_MAJORITY, now);
                 } else {

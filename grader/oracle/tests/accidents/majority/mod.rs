@@ -8,6 +8,7 @@
 //! order may change that. The scheduler needs [`WINDOW`] to learn of a death, so a store counts as
 //! running for that long.
 
+mod replacement;
 mod scheduler;
 
 use std::cell::RefCell;
@@ -30,7 +31,9 @@ use crate::list;
 use scheduler::{Command, Connected, Order, Scheduler};
 
 pub fn tests<const PROJECT: u8>() -> Vec<Test<Cluster>> {
-    list!("mod.rs", PROJECT: servers_keep_their_majority_under_any_order,)
+    let mut tests = list!("mod.rs", PROJECT: servers_keep_their_majority_under_any_order,);
+    tests.extend(replacement::tests::<PROJECT>());
+    tests
 }
 
 const STORES: [NodeId; 6] = [1, 2, 3, 4, 5, 6];
@@ -73,7 +76,7 @@ struct Storm<'w, 'a> {
 
 /// No order stops a region. Afterwards, a lost store is replaced and a leaving one is emptied.
 fn servers_keep_their_majority_under_any_order(run: &mut Run<'_, Cluster>, _: u8) -> Outcome {
-    let mut storm = Storm::start(run)?;
+    let mut storm = Storm::start(run, &STORES)?;
     storm.expect_repairs()?;
     for key in [b"c", b"g", b"k", b"p"] {
         storm.command(Command::Split(encode(key)));
@@ -105,7 +108,7 @@ fn servers_keep_their_majority_under_any_order(run: &mut Run<'_, Cluster>, _: u8
 }
 
 impl<'w, 'a> Storm<'w, 'a> {
-    fn start(run: &'w mut Run<'a, Cluster>) -> Outcome<Self> {
+    fn start(run: &'w mut Run<'a, Cluster>, stores: &[NodeId]) -> Outcome<Self> {
         let mut config =
             Config { max_store_down_time: LOST_DELAY / MS, seed: run.seed, ..Config::default() };
         // Balancing wakes regions, so half of the seeds do without it.
@@ -113,7 +116,7 @@ impl<'w, 'a> Storm<'w, 'a> {
             config.leader_schedule_limit = 0;
             config.region_schedule_limit = 0;
         }
-        let scheduler = Rc::new(RefCell::new(Scheduler::new(config, &STORES)));
+        let scheduler = Rc::new(RefCell::new(Scheduler::new(config, stores)));
         let stores = StoreConfig { lease_read: true, ..StoreConfig::new(LAST_STORE, 1) };
         let world = World::new(run, stores.setup(), Box::new(Connected(scheduler.clone())))?;
         let (dead, restarts) = (BTreeMap::new(), BTreeMap::new());
