@@ -130,6 +130,11 @@ def a_store_is_replaced(cluster):
     expect_value(cluster, "kept")
     cluster.stores[2].kill()
     expect_in(cluster.health(UNAVAILABLE), "do not answer a read")
+    # Stores that are being removed are still needed.
+    for store in cluster.stores[1:]:
+        cluster.ctl("remove-store", store.id)
+    silent = [f"{store.addr} is being removed, and does not answer" for store in cluster.stores[1:]]
+    expect_in(cluster.health(UNAVAILABLE), "start all stores", *silent)
 
 
 @recipe

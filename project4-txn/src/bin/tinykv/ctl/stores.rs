@@ -84,6 +84,12 @@ impl Observed {
         self.free_bytes_if_short == Some(0)
     }
 
+    /// Returns true if the store does not answer, although regions may still need it.
+    fn is_down(&self) -> bool {
+        self.store.state() != StoreState::Tombstone
+            && matches!(self.condition, Condition::Silent(_))
+    }
+
     /// Returns true if the store runs and is not being removed.
     fn is_up(&self) -> bool {
         self.store.state() == StoreState::Up && !matches!(self.condition, Condition::Silent(_))
@@ -143,8 +149,7 @@ impl Session {
             let _ = say(line);
         }
         if !outages.is_empty() {
-            let is_down = |seen: &Observed| seen.store.state() == StoreState::Up && !seen.is_up();
-            let next = if stores.is_empty() || stores.iter().any(is_down) {
+            let next = if stores.is_empty() || stores.iter().any(Observed::is_down) {
                 "start all stores, and check again in a few seconds"
             } else {
                 "all stores are running. Check again in a few seconds, then read their logs"
@@ -419,6 +424,10 @@ fn warning(Observed { store, condition, .. }: &Observed) -> Option<String> {
         )),
         (StoreState::Up, Condition::Stuck) => Some(format!(
             "store {id} at {address} is stuck: its disk does not finish a commit. Check that disk"
+        )),
+        (StoreState::Offline, Condition::Silent(why)) => Some(format!(
+            "store {id} at {address} is being removed, and does not answer ({why}): keep its \
+             directory until it is a tombstone, and start it if regions do not answer"
         )),
         (StoreState::Offline, _) => Some(format!("store {id} at {address} is being removed")),
         (StoreState::Up, Condition::Works) | (StoreState::Tombstone, _) => None,
