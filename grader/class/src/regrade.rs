@@ -176,8 +176,12 @@ pub(crate) fn log_changes(out: &Path, scores: &[Score], bases: &[Basis]) -> Resu
             let why = now.why(before);
             table.write_record([&tame(&score.id), &before.points, &now.points, &tame(&why)])?;
             let factor = basis.out_of.map_or(1.0, |most| most / f64::from(score.worth));
-            let [before, now] = [before, &now].map(|score| score.in_column(factor));
-            lines += &format!("changed: {}: {before:.2} -> {now:.2}: {why}\n", score.id);
+            let [before, now] =
+                [before, &now].map(|score| format!("{:.2}", score.in_column(factor)));
+            // On a new scale, a score by hand changes only in the course's points.
+            if before != now {
+                lines += &format!("changed: {}: {before} -> {now}: {why}\n", score.id);
+            }
         }
         known.insert(score.id.clone(), now);
     }

@@ -8,8 +8,8 @@
 //! An export does not say who wrote a mark. So the folder also remembers the numbers that it has
 //! written, and a regrade may replace those. Any other mark needs a row that has seen it.
 //!
-//! Putting a mailed file into the download is a decision, too, and the next download undoes it. So
-//! earlier work that returns with a lower score needs review. New work with a lower score does not.
+//! Putting a mailed file into the download is a decision, too, and the next download undoes it. No
+//! report can tell that from a resubmission. So all other work with a lower score needs review.
 //!
 //! `accept` is about a number, so it also covers new remarks on the same work and score.
 //! Added points and extensions are about the student and not about the work, so they always hold.
@@ -37,10 +37,8 @@ pub(super) struct History {
     settled: Option<Situation>,
     /// The work for which the late days were typed.
     dated: Option<Work>,
-    /// The last situation with a score, apart from those in which earlier work has returned.
+    /// The last situation with a score, apart from those whose lower score still needs a decision.
     scored: Option<Situation>,
-    /// The work that had a score before that.
-    replaced: Vec<Work>,
 }
 
 impl History {
@@ -82,13 +80,13 @@ impl History {
     /// that no longer fits. Each reason says what has changed, and how to end the review.
     pub fn check(&mut self, row: &Row<'_>, now: Situation, cell: Cell) -> Vec<String> {
         self.follow(row, &now);
-        let returned_work = self.follow_scores(row, &now);
+        let lower_score = self.follow_scores(row, &now);
         let then = self.settled.as_ref().unwrap_or(&now);
         let reasons = [
             outdated_override(row, then, &now, cell),
             new_group(row, then, &now),
             lost_group(row, then, &now),
-            returned_work,
+            lower_score,
             self.outdated_days(&now, cell),
             self.new_mark(row, cell),
         ];
@@ -113,27 +111,22 @@ impl History {
     }
 
     /// Notes the work that has a score now. Returns the reason for a review instead, if that is
-    /// earlier work with a lower score.
+    /// other work with a lower score.
     fn follow_scores(&mut self, row: &Row<'_>, now: &Situation) -> Option<String> {
-        if self.scored.is_none() {
-            self.scored = self.seen.clone().filter(|seen| seen.number.is_some());
-        }
         let number = now.number?;
-        if let Some(last) = self.scored.as_ref().filter(|last| !last.work.may_be(&now.work)) {
-            let has_returned = self.replaced.iter().any(|work| work.may_be(&now.work));
-            let is_open = row.decision.is_none() && !row.is_excused;
-            if let Some(higher) = last.number.filter(|last| *last > number)
-                && has_returned
-                && is_open
-            {
-                return Some(format!(
-                    "earlier work is back: {}, with the score {number:.2}. It had been replaced \
-                     by {}, with {higher:.2}; if that work counts, put it into the download \
-                     again",
+        // A decision that has not seen this work gets a review of its own.
+        if row.decision.is_none()
+            && let Some(last) = self.scored.as_ref().filter(|last| !last.work.is_same(&now.work))
+            && let Some(higher) = last.number.filter(|last| *last > number)
+        {
+            return (!row.is_excused).then(|| {
+                format!(
+                    "other work has a lower score: {}, with {number:.2}, replaces {}, with \
+                     {higher:.2}; put the replaced work into the download again, or accept the \
+                     lower score with --override",
                     now.work.upload, last.work.upload
-                ));
-            }
-            self.replaced.push(last.work.clone());
+                )
+            });
         }
         self.scored = Some(now.clone());
         None
@@ -158,6 +151,9 @@ impl History {
         let is_accepted_anew = row.has_word(Word::Accept) && overrides != self.overrides;
         self.settled = self.answered(row).cloned();
         self.overrides = overrides;
+        if self.scored.is_none() {
+            self.scored = self.seen.clone().filter(|seen| seen.number.is_some());
+        }
         let seen = self.seen.as_ref().unwrap_or(now);
         if self.is_new() || seen.typed_days != now.typed_days {
             self.dated = Some(now.work.clone());
@@ -165,7 +161,8 @@ impl History {
             self.dated = Some(seen.work.clone());
         }
         if seen.work.becomes(&now.work) {
-            let known = self.settled.iter_mut().map(|then| &mut then.work).chain(&mut self.dated);
+            let situations = self.settled.iter_mut().chain(&mut self.scored);
+            let known = situations.map(|then| &mut then.work).chain(&mut self.dated);
             known.filter(|work| work.is_same(&seen.work)).for_each(|work| *work = now.work.clone());
         }
         // The platform has a newer number of ours, so an older one can only come back from staff.

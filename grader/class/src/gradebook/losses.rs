@@ -6,7 +6,8 @@
 //! those of the last run that had the student, and a loss stops the run. A loss is on purpose if the
 //! same file is passed again, or if the whole table or column is empty.
 //!
-//! Added points also lose their meaning when the column gets another maximum.
+//! Added points also lose their meaning when the column gets another maximum. But if it rises while
+//! the tests keep their points, it only makes room for the added ones.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +35,7 @@ impl<'a> Plan<'a> {
         for before in earlier.all_typed() {
             let entry = self.book.successor(&directory, earlier.book, &before.entry);
             let Some(now) = entry.and_then(|entry| self.rows.get(&*entry.id)) else { continue };
-            let rows = before.rows.iter().filter_map(|row| self.lost_row(row, before.maximum, now));
+            let rows = before.rows.iter().filter_map(|row| self.lost_row(row, &before, now));
             for (place, what) in self.lost_cells(&before, now).into_iter().chain(rows) {
                 lost.entry(place).or_default().push(format!("{what} for {}", now.entry.id));
             }
@@ -71,13 +72,8 @@ impl<'a> Plan<'a> {
         lost
     }
 
-    /// Returns a row if it has vanished by accident, or was written for another `maximum`.
-    fn lost_row(
-        &self,
-        old: &TypedRow,
-        maximum: Option<f64>,
-        now: &Row<'_>,
-    ) -> Option<(Place, String)> {
+    /// Returns a row if it has vanished by accident, or was written for another maximum.
+    fn lost_row(&self, old: &TypedRow, before: &Typed, now: &Row<'_>) -> Option<(Place, String)> {
         let new = match old.kind {
             Kind::Override => now.decision,
             Kind::Addition => now.added.iter().copied().find(|new| new.reason == old.row.reason),
@@ -86,7 +82,12 @@ impl<'a> Plan<'a> {
             None if !self.book.may_drop(old) => Place::Table(old.kind, old.row.table.clone()),
             // An override states its own scale.
             Some(new) if old.kind == Kind::Addition && new.points == old.row.points => {
-                let (then, now) = maximum.zip(self.maximum()).filter(|(then, now)| then != now)?;
+                let (then, now) =
+                    before.maximum.zip(self.maximum()).filter(|(then, now)| then != now)?;
+                let only_makes_room = now > then && before.out_of == self.out_of();
+                if only_makes_room {
+                    return None;
+                }
                 Place::Scale(new.table.clone(), [then.to_string(), now.to_string()])
             }
             _ => return None,

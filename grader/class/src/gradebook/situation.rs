@@ -44,11 +44,6 @@ impl Work {
         self.sources == other.sources && (self.sources.is_some() || self.upload == other.upload)
     }
 
-    /// Works like [`Work::is_same`] for graded work, but goes by the name across versions.
-    pub fn may_be(&self, other: &Work) -> bool {
-        self.is_same(other) || self.becomes(other)
-    }
-
     /// Returns true if the `next` report has this work under another hash. Only the name can tell
     /// that, after the work was graded for the first time or with another version of the course.
     pub fn becomes(&self, next: &Work) -> bool {

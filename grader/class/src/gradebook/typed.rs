@@ -17,6 +17,8 @@ pub(super) struct Typed {
     pub rows: Vec<TypedRow>,
     /// The column's maximum, which gives added points their meaning.
     pub maximum: Option<f64>,
+    /// The column's points for a full solution. Releases before 0.1.22 did not save them.
+    pub out_of: Option<f64>,
 }
 
 /// A row by hand that changes the student's result.
@@ -50,6 +52,7 @@ impl Plan<'_> {
             extension: student.extension,
             rows,
             maximum: self.maximum(),
+            out_of: self.out_of(),
         }
     }
 

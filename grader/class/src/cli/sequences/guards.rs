@@ -302,3 +302,15 @@ fn a_zero_does_not_hide_late_work_behind_a_stale_record() {
     stale.gives("--only ada", ["80.00", "0.00"]);
     stale.with("download/bo/kv/src/lib.rs", "// Full\n").gives("--only ada", ["80.00", ""]);
 }
+
+#[test]
+fn a_higher_maximum_stops_added_points_only_if_the_tests_get_another_scale() {
+    let program = Program::new();
+    let export = |most: u32| {
+        format!("Student,ID,SIS Login ID,P (7)\nPoints Possible,,,{most}\n,11,ada,\n,12,bo,\n")
+    };
+    let folder = Folder::new(&program).with_table("talk.csv", "ada,18,Talk\nbo,15,Talk\n");
+    let cramped = folder.with("export.csv", export(80)).gives("--add ./talk.csv", ["", ""]);
+    let raised = cramped.with("export.csv", export(100)).gives("", ["98.00", "95.00"]);
+    raised.with("export.csv", export(200)).stops("--out-of 160", "maximum is now 200");
+}

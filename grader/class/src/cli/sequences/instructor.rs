@@ -34,6 +34,7 @@ pub enum Step {
     DropTest,
     RaiseVersion,
     RaiseMaximum,
+    LowerMaximum,
     /// Changes the points of all penalties.
     Convert,
     /// An assistant takes over, whose export and tables lack this student.
@@ -146,6 +147,7 @@ impl<'a> Instructor<'a> {
             Step::DropTest => class.edition.has_dropped_test = true,
             Step::RaiseVersion => class.edition.is_raised = true,
             Step::RaiseMaximum => class.maximum += 100,
+            Step::LowerMaximum => class.maximum -= 1,
             Step::Convert => {
                 for row in facts.rows(Table::Penalties).values_mut() {
                     row.points = Points::Penalty(600 + steps);
@@ -307,5 +309,6 @@ fn write(facts: &mut Facts, student: usize, points: Points) {
 pub fn class(options: &str) -> String {
     // Without --work, each run would ask cargo for its target folder.
     let folders = "./download --out ./out --work ./work";
-    format!("class {folders} --roster ./export.csv --out-of {OUT_OF} {options}")
+    let command = format!("class {folders} --roster ./export.csv {options}");
+    if options.contains("--out-of") { command } else { format!("{command} --out-of {OUT_OF}") }
 }

@@ -1,4 +1,4 @@
-//! Tests that a review or a change is described as it happened, and that a curve needs no review.
+//! Tests that a review or a change is described as it happened.
 
 use super::folder::Folder;
 use super::program::Program;
@@ -68,8 +68,18 @@ fn a_change_has_the_points_of_the_column() {
 }
 
 #[test]
-fn a_scale_above_the_maximum_is_a_curve_without_a_review() {
+fn a_scale_above_the_maximum_needs_no_review() {
     let program = Program::new();
     let export = "Student,ID,SIS Login ID,P (7)\nPoints Possible,,,75\n,11,ada,\n,12,bo,\n";
     Folder::new(&program).with("export.csv", export).gives("", ["80.00", "80.00"]);
+}
+
+#[test]
+fn a_number_that_stays_on_a_new_scale_is_not_a_change() {
+    let program = Program::new();
+    let set = Folder::new(&program).with_canvas("", "").with_table("set.csv", "bo,90 of 100,Why\n");
+    let graded = set.gives("--override ./set.csv", ["80.00", "90.00"]);
+    graded.gives("--out-of 85", ["85.00", "90.00"]);
+    let said = graded.output("--out-of 85");
+    assert!(!said.contains("changed: bo"), "{said}");
 }

@@ -11,11 +11,12 @@
 //!
 //! The [`program`] is the real one, from its command line to its files. Only the builds and the
 //! tests of submissions are replaced. Each command runs in a new place, so every step also moves
-//! the assignment's folder. [`guards`], [`messages`], [`shards`] and [`releases`] test single cases
-//! that the model has no facts for.
+//! the assignment's folder. [`falls`], [`guards`], [`messages`], [`shards`] and [`releases`] test
+//! single cases that the model has no facts for.
 
 mod advice;
 mod facts;
+mod falls;
 mod folder;
 mod guards;
 mod instructor;
@@ -88,7 +89,7 @@ fn mishaps() -> Vec<Vec<Step>> {
     mishaps.push(Table::ALL.map(Step::Rename).into());
     mishaps.push([Table::ALL.map(Step::Rename), PASS].concat());
     mishaps.extend(Table::ALL.map(|table| vec![Step::PassAnother(table, DI)]));
-    mishaps.push(vec![Step::RaiseMaximum]);
+    mishaps.extend([vec![Step::RaiseMaximum], vec![Step::LowerMaximum]]);
     mishaps.push(vec![Step::BeginSection(DI), GRADE, Step::EndSection]);
     mishaps
 }

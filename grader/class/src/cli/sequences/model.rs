@@ -3,6 +3,7 @@
 //!
 //! - A decision holds while the student's situation is the one that she saw. Once that has changed
 //!   in a way that could change her mind, only a review is right.
+//! - Other work never lowers a score without a review.
 //! - Nothing that she has typed vanishes, and no edit of a table is ignored. Such a run must stop.
 //! - She is not asked again about a student for whom nothing has changed.
 
@@ -64,8 +65,8 @@ struct Memory {
     replaced: Option<Mark>,
     /// True if something has changed since the last number, so that a review would be no surprise.
     may_ask: bool,
-    /// The submissions whose scores have counted, with those scores. The newest is the last.
-    scores: Vec<(Submission, u32)>,
+    /// The last submission whose score has counted, with that score.
+    score: Option<(Submission, u32)>,
     /// The student's row in each [`Table`] at the last report that had the student, with its path.
     typed: [Option<(String, Row)>; 2],
     /// The column's maximum in that report.
@@ -107,7 +108,8 @@ impl Model {
                 }
                 let is_old_penalty =
                     matches!(row.points, Points::Penalty(_)) && present.get(&student) == Some(row);
-                if is_old_penalty && memory.maximum != facts.class.maximum {
+                // The tests keep their points, so a higher maximum only makes room.
+                if is_old_penalty && memory.maximum > facts.class.maximum {
                     causes.push(format!("maximum is now {}", facts.class.maximum));
                 }
             }
@@ -193,9 +195,9 @@ impl Model {
             }
             memory.read(now, overrides.get(&at).copied(), facts.class.students[at].typed_days);
             if memory.loses_better_work(now) {
-                return Expected::Review("earlier work is back, with a lower score");
+                return Expected::Review("other work has a lower score");
             }
-            memory.scores.extend(now.submission.zip(now.earned));
+            memory.score = now.submission.zip(now.earned).or(memory.score);
             match memory.expect(now) {
                 Expected::Number(number) => Expected::Number(number.saturating_sub(now.penalty)),
                 expected => expected,
@@ -252,9 +254,8 @@ impl Memory {
 
     fn loses_better_work(&self, now: Situation) -> bool {
         let Some((work, earned)) = now.submission.zip(now.earned) else { return false };
-        let is_known = self.scores.iter().any(|(known, _)| *known == work);
         let was_better = |(last, score): &(Submission, u32)| *last != work && *score > earned;
-        self.decision.is_none() && is_known && self.scores.last().is_some_and(was_better)
+        self.decision.is_none() && self.score.as_ref().is_some_and(was_better)
     }
 
     fn expect(&self, now: Situation) -> Expected {
