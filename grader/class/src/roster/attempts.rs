@@ -12,9 +12,12 @@ use grader::model::given::some;
 
 use super::Roster;
 use super::matching::{Matcher, Reading};
-use super::uploads::Submitters;
+use super::uploads::{self, Submitters};
 use crate::inbox::{Entry, unique_id};
 use crate::unpack::archive_stem;
+
+const TRANSLATED_WORKSHEET: &str = "no file from Moodle fits a student; if the roster is Moodle's \
+    worksheet in another language, export it in English";
 
 /// An entry of the folder of submissions.
 #[derive(Debug)]
@@ -64,6 +67,14 @@ pub(crate) fn entries(roster: &Roster, files: &[File], submitters: &Submitters) 
                 unknown
                     .push(Entry { flags: vec![without_owner(&candidates)], ..file.entry.clone() });
             }
+        }
+    }
+    // Only its English titles show that a table is Moodle's worksheet.
+    let is_from_moodle = |entry: &Entry| uploads::moodle(&entry.upload).is_some();
+    let has_match = owned.values().flatten().any(|(file, _)| is_from_moodle(&file.entry));
+    if roster.platform.is_none() && !has_match {
+        for entry in unknown.iter_mut().filter(|entry| is_from_moodle(entry)) {
+            entry.flags.insert(0, TRANSLATED_WORKSHEET.into());
         }
     }
     let known = roster.students.iter().map(|(row, student)| {

@@ -3,7 +3,8 @@
 //! Titles are compared after [`fold`], so their order, case and punctuation do not matter. A column
 //! that may be about lateness, but has no known title, is a *near miss*. Ignoring it would change
 //! points without a sign, so it stops the run. Its title may tell. In a table that a person keeps for
-//! lateness, no title can, so every unknown column with numbers or dates counts.
+//! lateness, no title can, so every unknown column with numbers or dates counts. A
+//! student's section, class or year is not unknown.
 
 use super::sheet::{Sheet, fold};
 use super::uploads::Platform;
@@ -39,6 +40,40 @@ pub(super) const EXTENSION: &[&str] = &["extension", "extensiondays"];
 /// Chinese words for late work, extensions and deadlines. A title has no spaces around them.
 const CHINESE_LATE: &[&str] =
     &["迟交", "遲交", "晚交", "补交", "補交", "逾期", "延期", "宽限", "寬限", "截止"];
+/// The titles for a student's section, class or year. Their numbers are never days.
+const SECTION: &[&str] = &[
+    "section",
+    "sec",
+    "coursesection",
+    "classsection",
+    "labsection",
+    "discussionsection",
+    "recitation",
+    "tutorial",
+    "class",
+    "classof",
+    "cohort",
+    "year",
+    "classyear",
+    "studyyear",
+    "yearofstudy",
+    "academicyear",
+    "graduationyear",
+    "班",
+    "班级",
+    "班級",
+    "班别",
+    "班別",
+    "教学班",
+    "教學班",
+    "行政班",
+    "年级",
+    "年級",
+    "学年",
+    "學年",
+    "入学年份",
+    "入學年份",
+];
 pub(super) const STATUS: &[&str] = &["status"];
 pub(super) const DELAY: &[&str] = &["latenesshms"];
 pub(super) const TIME: &[&str] = &["lastmodifiedsubmission", "submissiontime"];
@@ -131,6 +166,13 @@ pub(super) fn is_kept_for_lateness(sheet: &Sheet) -> bool {
         || sheet.column(&["githubid"]).is_some()
         || sheet.header.iter().any(|title| title.trim().ends_with("(Real)"));
     !is_exported && sheet.column(&[LATE, EXTENSION, DELAY, TIME].concat()).is_some()
+}
+
+/// Returns true for a title such as `Section`, `Class no.` or `Year`.
+pub(super) fn is_section(title: &str) -> bool {
+    let title = fold(title);
+    let endings = ["", "number", "no", "id", "号", "號"];
+    endings.iter().filter_map(|end| title.strip_suffix(end)).any(|name| SECTION.contains(&name))
 }
 
 /// Returns true for a cell such as `2`, `+1 day`, `10/9` or `Fri, Oct 9`.

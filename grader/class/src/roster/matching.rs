@@ -119,7 +119,8 @@ impl<'a> Matcher<'a> {
         let numbered = || roster.numbers.rows(upload.number).map(Owner::student);
         Ok(match upload.platform {
             Some(Platform::Canvas) if has_numbers => {
-                let named = [roster.named(text), roster.groups(text)].concat();
+                let mut named = [roster.named(text), roster.groups(text)].concat();
+                named.extend(roster.joined_by_canvas(text)?);
                 let has_number = |o: &&Owner| numbered().any(|one| one.rows.is_subset(&o.rows));
                 let agreeing: Vec<Owner> = named.iter().filter(has_number).cloned().collect();
                 match (named.is_empty(), agreeing.is_empty()) {
@@ -129,6 +130,9 @@ impl<'a> Matcher<'a> {
                     (false, true) => return Err(numbered().chain(named).collect()),
                     (false, false) => agreeing,
                 }
+            }
+            Some(Platform::Canvas) => {
+                roster.fits(text).into_iter().chain(roster.joined_by_canvas(text)?).collect()
             }
             Some(Platform::Moodle) if has_numbers => {
                 // The number may be a group's, so it counts only together with the student's name.

@@ -127,6 +127,8 @@ pub(crate) struct Roster {
     github: Index,
     /// The groups, by their folded names. `C` and `C++` are two groups with one folded name.
     groups: BTreeMap<String, Vec<Owner>>,
+    /// The folded names of groups with adjacent numbers, by their spelling in Canvas's file names.
+    canvas_spellings: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Roster {
@@ -143,6 +145,7 @@ impl Roster {
             submissions: Index::default(),
             github: Index::default(),
             groups: BTreeMap::new(),
+            canvas_spellings: BTreeMap::new(),
         };
         let identity = Identity::of(&sheet);
         let id: &[&str] =
@@ -212,6 +215,10 @@ impl Roster {
         if folded.is_empty() {
             return;
         }
+        if folded.contains('-') {
+            let spelling = folded.replace('-', "");
+            self.canvas_spellings.entry(spelling).or_default().insert(folded.clone());
+        }
         let similar = self.groups.entry(folded).or_default();
         let known = similar.iter().position(|o| o.group.to_lowercase() == group.to_lowercase());
         let at = known.unwrap_or_else(|| {
@@ -270,6 +277,15 @@ impl Roster {
         let name = fold(text);
         let names = [Some(&*name), name.strip_prefix("group")];
         names.iter().filter_map(|name| self.groups.get((*name)?)).flatten().cloned().collect()
+    }
+
+    /// Returns the group whose numbers Canvas has joined in this text, such as `Project 1 7` for
+    /// `project17`. The error has all groups that Canvas spells in this way, if there are several.
+    fn joined_by_canvas(&self, text: &str) -> Result<Option<Owner>, Vec<Owner>> {
+        let Some(names) = self.canvas_spellings.get(&fold(text)) else { return Ok(None) };
+        let mut alike = self.groups(text);
+        alike.extend(names.iter().flat_map(|name| &self.groups[name]).cloned());
+        if alike.len() > 1 { Err(alike) } else { Ok(alike.pop()) }
     }
 
     /// Returns all students and groups that a text could name.

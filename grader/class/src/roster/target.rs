@@ -205,6 +205,7 @@ impl Roster {
             uses[*at].is_none()
                 && target.is_none_or(|target| target.column != Some(*at))
                 && !has_grades(title)
+                && !columns::is_section(title)
                 && !(is_total && self.platform.is_some())
                 && self.maximum_column() != Some(*at)
                 && (columns::is_near_miss(title) && cells().any(|cell| !matches!(cell, "" | "-"))

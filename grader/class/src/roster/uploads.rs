@@ -118,7 +118,7 @@ fn canvas(name: &str) -> Option<Upload<'_>> {
     })
 }
 
-fn moodle(name: &str) -> Option<Upload<'_>> {
+pub(super) fn moodle(name: &str) -> Option<Upload<'_>> {
     let (student, rest) = name.split_once("_assignsubmission_")?;
     let (owner, number) = student.rsplit_once('_').filter(|(_, number)| is_number(number))?;
     let (plugin, file) = rest.split_once('_').unwrap_or((rest, ""));

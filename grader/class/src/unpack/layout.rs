@@ -347,6 +347,7 @@ fn original_name(path: &str) -> String {
 fn is_infrastructure(path: &str) -> bool {
     let tools = ["tests", "grader", "proto", "examples", "benches"];
     path.split('/').any(|name| tools.contains(&name) || name.ends_with("suite"))
+        || path.starts_with("game/src/")
         || path.contains("/game/src/")
 }
 

@@ -179,3 +179,15 @@ fn only_builds_with_a_students_code_have_a_time_limit() {
     class.hand_in("ann", &class.with_get("// Mine."));
     class.grade(&["--no-sandbox"]).ends(0);
 }
+
+#[test]
+fn the_game_in_a_zip_of_a_crate_is_not_the_students_work() {
+    let class = Class::new();
+    let lib = &class.solution()[LIB];
+    for (id, folder) in [("contents", ""), ("folder", "raft/")] {
+        let [work, game] = ["src/lib.rs", "game/src/lib.rs"].map(|file| format!("{folder}{file}"));
+        class.write(&format!("in/{id}.zip"), zip(&[(&work, lib), (&game, b"struct Game;\n")]));
+    }
+    let ran = class.run(&["unpack", "../in", "../sources"]);
+    assert!(!ran.ends(0).out.contains("game"), "{}", ran.out);
+}

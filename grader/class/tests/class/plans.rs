@@ -388,3 +388,48 @@ fn the_tables_of_gradescope_and_classroom_are_understood() {
         .ends(2)
         .complains("exceeds the 8 points");
 }
+
+#[test]
+fn a_list_with_late_days_may_number_its_sections() {
+    let class = Class::new();
+    let with = |title| plan(&class, &format!("name,late days,{title}\na,3,2"), &["a.zip"], &[]);
+    for title in ["section", "Lab Section", "Class no.", "Year", "班级", "班号", "年級"] {
+        with(title).ends(0).says("3 d, -30%");
+    }
+    for title in ["Section extension", "Class days", "班级延期"] {
+        with(title).ends(2).complains("seems to be about lateness");
+    }
+}
+
+#[test]
+fn canvas_joins_the_numbers_in_the_name_of_a_group() {
+    const FILE: &str = "project117_11_901_work.zip";
+    let class = Class::new();
+    for header in ["Student,ID,SIS Login ID,group", "name,id,username,group"] {
+        let pair = format!("{header}\nA,11,a,Project 1 17\nB,12,b,Project 1 17\n");
+        plan(&class, &pair, &[FILE], &[]).ends(0).says(&format!("B (b) {FILE}"));
+        // A name that a person has typed keeps its numbers apart.
+        plan(&class, &pair, &["project117.zip"], &[]).ends(1).says("(nobody) project117.zip");
+        for alike in ["Project 11 7", "Project 117"] {
+            let ran = plan(&class, &format!("{pair}C,13,c,{alike}\n"), &[FILE], &[]);
+            ran.ends(1).says(&format!("(nobody) {FILE}")).says(&format!("the group {alike}"));
+        }
+    }
+}
+
+#[test]
+fn a_translated_worksheet_must_be_exported_in_english() {
+    const ADVICE: &str = "export it in English";
+    let class = Class::new();
+    let files = ["Bo Li_7_assignsubmission_file_w.zip", "Cy Roe_8_assignsubmission_file_w.zip"];
+    let german = "ID,Vollständiger Name,Status,Bewertung\nTeilnehmer/in7,Bo Li,Abgegeben,\n";
+    plan(&class, german, &files, &[]).ends(1).says(ADVICE);
+    let french = "Identifiant,Nom complet,Statut,Note\nParticipant7,Bo Li,Remis,\n";
+    plan(&class, french, &files, &[]).ends(2).complains(ADVICE);
+
+    let of_another_class = "Identifier,Full name,Grade,Maximum Grade\nParticipant 1,Di Poe,,10\n";
+    for roster in ["name\nBo Li\n", of_another_class] {
+        let ran = plan(&class, roster, &files, &[]);
+        assert!(!ran.ends(1).out.contains(ADVICE), "{}", ran.out);
+    }
+}
