@@ -234,15 +234,12 @@ fn similar(args: Similar, app: &App) -> Result<ExitCode> {
         .map(|(at, dir)| unpacked(app, &app.here.join(dir), &scratch.join(at.to_string())))
         .collect::<Result<Vec<_>>>()
         .and_then(|all| {
-            app.during("comparing", || {
-                similar::with_checkpoints(
-                    &app.workspace,
-                    &course,
-                    &all[0],
-                    &all[1..],
-                    app.checkpoints(),
-                )
-            })
+            let options = similar::corpus::Options {
+                checkpoints: app.checkpoints(),
+                skips_untouched: true,
+                progress: app.progress(),
+            };
+            similar::with_options(&app.workspace, &course, &all[0], &all[1..], &options)
         });
     let _ = std::fs::remove_dir_all(&scratch);
     let (found, remarks) = found?;

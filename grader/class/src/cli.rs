@@ -459,6 +459,7 @@ fn unpack(
 /// Grades one submission. Its record is deleted afterwards.
 fn one(submission: PathBuf, why: bool, how: How, plain: bool) -> Result<ExitCode> {
     let here = here()?;
+    let own_raft = how.own_raft;
     let (tracks, mut plan) = how.plan(&here, submission, PathBuf::new())?;
     folders::make_scratch(&plan.place)?;
     // Several commands may share the scratch folder.
@@ -469,6 +470,9 @@ fn one(submission: PathBuf, why: bool, how: How, plain: bool) -> Result<ExitCode
     drop(progress);
     let scores = done?.scores;
     for score in &scores {
+        if own_raft && !tracks::is_marked(&score.conditions) {
+            say("note: --own-raft is ignored, because the work shows the track with holes\n");
+        }
         say(&format!("\n{}", table::terminal(score)));
         if why {
             say(&format!("\n{}", sum::why(score)));

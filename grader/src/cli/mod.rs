@@ -30,6 +30,7 @@ use crate::grading::report::fit;
 use crate::grading::report::paint::{self, Paint};
 use crate::grading::report::progress::Progress;
 use crate::grading::view;
+use crate::model::base::BASE;
 use crate::model::handed_in::HandedIn;
 use crate::model::workspace::Workspace;
 use crate::model::{language, track};
@@ -314,16 +315,21 @@ impl App {
         self.starts
     }
 
-    /// Returns the course on the track of the submission in a folder. `--own-raft` decides only for
-    /// a submission that does not show its track.
+    /// Returns the course on the track of the submission in a folder. The submission's record
+    /// decides, or else `--own-raft`, or else its sources. Prints a note if it ignores that option.
     ///
     /// # Errors
     /// The submission cannot be read, or the track's reference cannot be written.
     pub fn workspace_for(&self, submission: &Path) -> Result<Workspace> {
         let folders = self.workspace.student_folders(&self.workspace.course()?)?;
-        match HandedIn::read(submission, folders.values())?.is_on_track {
+        let work = HandedIn::read(submission, folders.values())?;
+        let has_option = self.home != self.workspace.root;
+        match work.is_on_track {
             Some(true) if track::is_offered(&self.workspace) => track::reference(&self.workspace),
-            Some(false) => Workspace::find(&self.home),
+            Some(false) if has_option && work.record.is_some() => {
+                say(&format!("note: --own-raft is ignored: {BASE} names the track with holes\n"));
+                Workspace::find(&self.home)
+            }
             _ => Ok(self.workspace.clone()),
         }
     }

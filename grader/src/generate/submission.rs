@@ -21,6 +21,7 @@ use crate::model::checkpoint::{Solved, name_stages};
 use crate::model::course::Course;
 use crate::model::given::{self, Given};
 use crate::model::handed_in::{HandedIn, MAX_SOURCE_BYTES, Release};
+use crate::model::track;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 
@@ -45,7 +46,7 @@ pub fn prepare(
     let mut files = tree::read_course(&workspace.root)?;
     tree::leave_out_authors_parts(&mut files)?;
     let folders = workspace.student_folders(course)?;
-    let mut work = HandedIn::read(submission, folders.values())?;
+    let mut work = HandedIn::read_expecting(submission, folders.values(), track::is_on(workspace))?;
     if let Some((path, size)) = work.oversized.first() {
         bail!("{path} of the submission has {size} bytes; the limit is {LARGEST}");
     }

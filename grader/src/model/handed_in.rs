@@ -4,7 +4,8 @@
 //! `class` first finds the files in archives and loose uploads; the others read a plain folder.
 //!
 //! - **The track** comes from the starter's [record](Base), or else from the sources. A student who
-//!   has left the blank-file track still has a Raft there, which is left out.
+//!   has left the blank-file track still has a Raft there, which is left out. For a single
+//!   folder, `--own-raft` counts for more than the sources.
 //! - **The release** comes from the record, which has the text of each source as it was handed out.
 //!   A three-way merge keeps the student's changes, and replaces the older given code.
 //! - **Without a record**, no release is guessed, and the sources stay as they are.
@@ -83,13 +84,19 @@ impl Release {
 
 impl HandedIn {
     /// Takes unpacked files. Among the `others`, only the record and the course file count.
-    pub fn new(mut sources: Files, others: &Files) -> Self {
+    pub fn new(sources: Files, others: &Files) -> Self {
+        Self::of_files(sources, others, false)
+    }
+
+    fn of_files(mut sources: Files, others: &Files, expects_own_raft: bool) -> Self {
+        let has_own_raft = sources.keys().any(|path| path.starts_with(track::OWN_SOURCES));
         let record = others.get(BASE).map(|text| given::plain(text));
         let record: Option<Base> = record.and_then(|text| serde_json::from_slice(&text).ok());
         let (is_on_track, version) = match &record {
             Some(record) => {
                 (Some(record.others.contains_key(track::FILE)), Some(record.course.clone()))
             }
+            None if expects_own_raft && has_own_raft => (Some(true), declared_version(others)),
             None => (track::is_in(&sources), declared_version(others)),
         };
         if is_on_track == Some(false) {
@@ -104,6 +111,16 @@ impl HandedIn {
     /// # Errors
     /// A folder cannot be listed, or a source cannot be read.
     pub fn read<'a>(root: &Path, packages: impl IntoIterator<Item = &'a String>) -> Result<Self> {
+        Self::read_expecting(root, packages, false)
+    }
+
+    /// Works like [`HandedIn::read`]. With `expects_own_raft`, such a Raft is left out only if the
+    /// record says that the student has left its track.
+    pub(crate) fn read_expecting<'a>(
+        root: &Path,
+        packages: impl IntoIterator<Item = &'a String>,
+        expects_own_raft: bool,
+    ) -> Result<Self> {
         let mut sources = Files::new();
         let mut oversized = Vec::new();
         let packages = packages.into_iter().map(String::as_str);
@@ -127,7 +144,7 @@ impl HandedIn {
         }
         let others = [BASE, COURSE].map(|path| small_file(root, path, MAX_RECORD_BYTES));
         let others = others.into_iter().flatten().collect();
-        Ok(HandedIn { oversized, ..HandedIn::new(sources, &others) })
+        Ok(HandedIn { oversized, ..HandedIn::of_files(sources, &others, expects_own_raft) })
     }
 
     /// Merges the sources with today's starter. A file that cannot be merged stays as it is.

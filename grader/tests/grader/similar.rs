@@ -1,12 +1,14 @@
 //! Tests the search for similar submissions and the viva. A copy is found even if names differ, and
 //! code that all students need is ignored. The answer of a viva question is the real behaviour.
 
+use author::similar::corpus;
 use author::similar::tokens::{names, tokens};
 use author::similar::winnow::{RUN, WINDOW, prints};
 use grader::generate::cut::{Cut, cut_some};
 use grader::grading::grade::Options;
 use grader::grading::report::progress::Progress;
 use grader::model::track::{CORE_SOURCES, replaces};
+use grader::model::workspace::Workspace;
 
 use crate::support::Course;
 
@@ -240,4 +242,26 @@ fn an_empty_folder_does_not_put_a_viva_on_the_track() {
     }
     std::fs::create_dir_all(course.root.join("ada/project2-raftkv/own-raft/src")).unwrap();
     course.grade(&["viva", "ada", "2ab"]).ends(2).complains("stage 2AB came solved");
+}
+
+#[test]
+fn one_copied_file_in_an_untouched_starter_is_not_a_checkpoint() {
+    const COPIED: &str = "kv/src/audit.rs";
+    let course = Course::toy("similar-one-file");
+    let solution = audit(["total", "key", "value"], "");
+    let marked = |code: &str| format!("\n// BEGIN SOLUTION 1.get{code}// END SOLUTION\n");
+    course.write(COPIED, &marked(&solution));
+    course.append(LIB, &marked(&solution.replace("len()", "len().pow(2)").replace("audit", "sum")));
+    let class = course.root.join("class");
+    let _ = std::fs::remove_dir_all(&class);
+    course.grade(&["handout", "class/ada"]).ends(0);
+    course.write(&format!("class/ada/{COPIED}"), &solution);
+    let ran = course.grade(&["similar", "class", "--checkpoint", "2"]);
+    ran.ends(0).says("ada reference").omits("is left out for");
+
+    // Programs still get the untouched file.
+    let workspace = Workspace::find(&course.root).unwrap();
+    let read = corpus::read(&workspace, &workspace.course().unwrap(), &class, &[]).unwrap();
+    let untouched = read.works[0].sources.iter().find(|source| source.path == LIB).unwrap();
+    assert!(untouched.text.contains("pub struct Store") && !untouched.tokens.is_empty());
 }

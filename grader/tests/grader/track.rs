@@ -3,6 +3,7 @@
 use std::sync::OnceLock;
 
 use author::handout::{Scope, starter};
+use grader::model::base::BASE;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 use grader::model::{holes, track};
@@ -195,4 +196,26 @@ fn a_checkpoint_has_all_of_the_small_raft_or_none() {
     for path in [NODE, ELECTION] {
         assert_eq!(holes::calls(tree::text(&files, path).unwrap()), [], "{path}");
     }
+}
+
+#[test]
+fn the_option_for_the_track_wins_over_the_sources_but_not_over_a_record() {
+    const STORE_NODE: &str = "project2-raftkv/src/node.rs";
+    const IGNORED: &str = "--own-raft is ignored";
+    let (reference, starter) = &trees().holes;
+    let course = written("option", &tree::read_course(&reference.root).unwrap());
+    course.write(&format!("ada/{STORE_NODE}"), &course.read(STORE_NODE));
+    course.write(&format!("ada/{NODE}"), "unfinished\n");
+    // The unknown test ends the command after the copy, and before the first build.
+    let grade = |options: &[&str]| {
+        course.grade(&[&["--judge", "--submission", "ada", "--test", "no_such"], options].concat())
+    };
+    grade(&["--own-raft"]).ends(2).omits(IGNORED).omits("no project2-raftkv/own-raft/src");
+    let on_track = track::reference(&Workspace::find(&course.root).unwrap()).unwrap();
+    let graded = on_track.scratch().join("submission").join(NODE);
+    assert_eq!(std::fs::read_to_string(graded).unwrap(), "unfinished\n");
+
+    course.write(&format!("ada/{BASE}"), tree::text(starter, BASE).unwrap());
+    grade(&["--own-raft"]).says(IGNORED);
+    grade(&[]).omits(IGNORED);
 }

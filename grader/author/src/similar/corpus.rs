@@ -7,6 +7,7 @@ use anyhow::{Context, Result, bail};
 use grader::generate::cut::Cut;
 use grader::generate::markers;
 use grader::generate::packages::{cut_package, starter_sources};
+use grader::grading::report::progress::Progress;
 use grader::model::course::Course;
 use grader::model::handed_in::{HandedIn, Release};
 use grader::model::track;
@@ -93,13 +94,15 @@ pub struct Corpus {
 pub struct Starter {
     names: BTreeSet<String>,
     runs: BTreeSet<u64>,
+    /// The contents of the files of which a work keeps only the path.
+    skipped: BTreeSet<Vec<u8>>,
     /// False if the workspace has no solutions, and so is a starter itself.
     pub(super) is_cut: bool,
 }
 
 impl Starter {
     /// Combines the starters of the tracks in a class. Also returns the files of the reference.
-    fn of(tracks: &[(&Workspace, &Course)]) -> Result<(Self, Files)> {
+    fn of(tracks: &[(&Workspace, &Course)], skips_untouched: bool) -> Result<(Self, Files)> {
         let marked = |content: &Vec<u8>| {
             String::from_utf8_lossy(content).lines().any(|line| markers::begin(line).is_some())
         };
@@ -117,7 +120,8 @@ impl Starter {
         let names: BTreeSet<String> = texts().flat_map(names).collect();
         let known = |text| tokens(text, &names).unwrap_or_default();
         let runs = texts().flat_map(|text| runs(&known(text))).collect();
-        Ok((Starter { names, runs, is_cut: reference.values().any(marked) }, reference))
+        let skipped = if skips_untouched { cut } else { BTreeSet::new() };
+        Ok((Starter { names, runs, skipped, is_cut: reference.values().any(marked) }, reference))
     }
 
     /// Returns the hashes of a file's token sequences that are not in the starter.
@@ -127,6 +131,8 @@ impl Starter {
     }
 
     fn source(&self, path: &str, text: &str) -> Result<Source, String> {
+        // The path stays, because `Handed::leave_out` also counts the solutions that a work lacks.
+        let text = if self.skipped.contains(text.as_bytes()) { "" } else { text };
         let tokens = tokens(text, &self.names)?;
         let prints = prints(&tokens, &self.runs);
         Ok(Source { path: path.into(), text: text.into(), tokens, prints })
@@ -161,7 +167,18 @@ pub fn read(
     class: &Path,
     others: &[std::path::PathBuf],
 ) -> Result<Corpus> {
-    Ok(with_checkpoints(workspace, course, class, others, &[])?.0)
+    Ok(with_options(workspace, course, class, others, &Options::default())?.0)
+}
+
+/// The choices of the command `similar` for reading a class.
+#[derive(Default)]
+pub(crate) struct Options<'a> {
+    /// The checkpoints that are left out for the students who took them.
+    pub checkpoints: &'a [String],
+    /// True if a file that equals the starter's gets neither text nor tokens. It has no fingerprint
+    /// anyway, and most files of a work are such files.
+    pub skips_untouched: bool,
+    pub progress: Progress,
 }
 
 /// The facts about the submissions that an instructor needs to read the comparison.
@@ -173,17 +190,20 @@ pub(crate) struct Remarks {
     pub unmerged: Vec<String>,
 }
 
-/// Works like [`read`], but leaves out these checkpoints for the students who took them.
-pub(super) fn with_checkpoints(
+/// Works like [`read`], with these options.
+pub(super) fn with_options(
     workspace: &Workspace,
     course: &Course,
     class: &Path,
     others: &[std::path::PathBuf],
-    checkpoints: &[String],
+    options: &Options<'_>,
 ) -> Result<(Corpus, Remarks)> {
+    let Options { checkpoints, skips_untouched, progress } = options;
     let folders: Vec<String> = workspace.student_folders(course)?.into_values().collect();
     let (found, left_out) = members(class, &folders)?;
-    let is_on_track = |(_, root): &Member| {
+    progress.phase("finding the tracks", found.len());
+    let is_on_track = |(name, root): &Member| {
+        progress.step(name);
         HandedIn::read(root, &folders).is_ok_and(|work| work.is_on_track == Some(true))
     };
     let (copy, its_course);
@@ -193,7 +213,8 @@ pub(super) fn with_checkpoints(
         its_course = copy.course()?;
         tracks.push((&copy, &its_course));
     }
-    let (starter, reference) = Starter::of(&tracks)?;
+    progress.phase("reading the starter", 0);
+    let (starter, reference) = Starter::of(&tracks, *skips_untouched)?;
     // The track has all crates of the other course, and one more.
     let (widest, course) = tracks[tracks.len() - 1];
     let handed = Handed::of(widest, course, &starter, checkpoints)?;
@@ -203,7 +224,9 @@ pub(super) fn with_checkpoints(
     let groups = partners::read(class)?;
     // The index of each group's work, once its first member is read.
     let mut begun = BTreeMap::new();
+    progress.phase("reading the submissions", found.len());
     for (name, root) in found {
+        progress.step(&name);
         let group = groups.iter().position(|group| group.contains(&name));
         let (theirs, is_merged) = reader.read(&root)?;
         remarks.unmerged.extend((!is_merged).then(|| name.clone()));
@@ -225,6 +248,7 @@ pub(super) fn with_checkpoints(
             if corpus.left_out.is_empty() { "" } else { "; unpack archives first" }
         );
     }
+    progress.phase("comparing", 0);
     for other in others {
         for (name, root) in members(other, &folders)?.0 {
             let files = reader.read(&root)?.0.sources;

@@ -50,19 +50,18 @@ pub fn similar(
     class: &Path,
     against: &[PathBuf],
 ) -> Result<Similar> {
-    Ok(with_checkpoints(workspace, course, class, against, &[])?.0)
+    Ok(with_options(workspace, course, class, against, &corpus::Options::default())?.0)
 }
 
-/// Works like [`similar`], but leaves out these checkpoints for the students who took them.
-pub(crate) fn with_checkpoints(
+/// Works like [`similar`], with these options.
+pub(crate) fn with_options(
     workspace: &Workspace,
     course: &Course,
     class: &Path,
     against: &[PathBuf],
-    checkpoints: &[String],
+    options: &corpus::Options<'_>,
 ) -> Result<(Similar, corpus::Remarks)> {
-    let (corpus, remarks) =
-        corpus::with_checkpoints(workspace, course, class, against, checkpoints)?;
+    let (corpus, remarks) = corpus::with_options(workspace, course, class, against, options)?;
     let pairs = compare::pairs(&corpus);
     let carriers = compare::carriers(&corpus);
     Ok((Similar { corpus, pairs, carriers }, remarks))
