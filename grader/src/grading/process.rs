@@ -8,6 +8,7 @@
 
 use std::io::{self, Read};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -99,6 +100,10 @@ pub(crate) struct ProcessTree {
 impl ProcessTree {
     /// Starts a command.
     pub(crate) fn spawn(command: &mut Command) -> io::Result<Self> {
+        // On macOS, a child inherits the pipes that another thread is just creating
+        // (rust-lang/rust#95584). It would keep them open, and `receive` would discard their output.
+        static STARTING: Mutex<()> = Mutex::new(());
+        let _one_at_a_time = STARTING.lock();
         let (child, group) = Group::spawn(command)?;
         Ok(ProcessTree { child, group: Some(group) })
     }

@@ -275,6 +275,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(windows, ignore = "the open file is locked")]
     fn writes_during_a_shrink_survive_a_crash_at_every_step() {
         let dir = tempfile::tempdir().unwrap();
         let (engine, model) = (open(dir.path()), Engine::in_memory(&Options::default()).unwrap());
