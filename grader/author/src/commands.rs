@@ -82,13 +82,13 @@ fn handout(args: Handout, app: &App) -> Result<ExitCode> {
     let make = || handout::write(&app.workspace, &course, &dir, &scope, app.is_guided());
     let files = app.during("making the starter", make)?;
     let solved: Vec<&str> = scope.solved(&course)?.iter().map(|s| s.id.as_str()).collect();
-    let what = if scope.checkpoint.is_some() {
+    let (what, content) = if scope.checkpoint.is_some() {
         let solved = if solved.is_empty() { "none".into() } else { solved.join(", ") };
-        format!("The checkpoint is in {}: {files} files. Solved: {solved}", dir.display())
+        ("The checkpoint is in ", format!(": {files} files. Solved: {solved}."))
     } else {
-        format!("The starter is in {}: {files} files, none with a solution", dir.display())
+        ("The starter is in ", format!(": {files} files, none with a solution."))
     };
-    say(&format!("{what}.\n"));
+    say(&app.paint().line_with_path(what, &dir, &content));
     if let Some(last) = solved.last() {
         let typed = last.to_lowercase();
         say(&format!(

@@ -27,6 +27,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail};
 use clap::Parser;
 use grader::cli::say;
+use grader::grading::report::paint::Paint;
 use grader::model::given::some;
 use grader::model::workspace::Workspace;
 
@@ -187,12 +188,12 @@ impl Exam {
     }
 
     fn say_next_steps(&self) {
-        say(&format!(
-            "Open this in a browser, and print it: {}\n\
-             The answers, with reasons: {}\n",
-            self.folder.join(SHEETS).display(),
-            self.folder.join(KEYS).display()
-        ));
+        for (what, file) in [
+            ("Open this in a browser, and print it: ", SHEETS),
+            ("The answers, with reasons: ", KEYS),
+        ] {
+            say(&Paint::detect(true).line_with_path(what, &self.folder.join(file), ""));
+        }
     }
 
     /// Writes a blank table of points, unless the folder has one.
@@ -201,7 +202,11 @@ impl Exam {
         let kept = if is_taken(&path) { " (unchanged; add the rows of new students)" } else { "" };
         let labels = roster.students.values().map(|student| student.label.clone());
         blank_table(&path, labels, exam_name)?;
-        say(&format!("Enter the points, for `class --add`: {}{kept}\n", path.display()));
+        say(&Paint::detect(true).line_with_path(
+            "Enter the points, for `class --add`: ",
+            &path,
+            kept,
+        ));
         Ok(())
     }
 }

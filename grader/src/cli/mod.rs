@@ -226,9 +226,15 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
         checkpoints: Vec::new(),
     };
     if let Some(version) = upgrade::finish(&app.workspace)? {
-        say(&format!(
-            "The interrupted upgrade to course {version} is now complete. The files that it has replaced are in {}, with any edits that you made meanwhile.\n",
-            upgrade::replaced(&app.workspace).display()
+        let complete = format!(
+            "The interrupted upgrade to course {version} is now complete. The files that it has \
+             replaced are in "
+        );
+        let old = upgrade::replaced(&app.workspace);
+        say(&app.paint().line_with_path(
+            &complete,
+            &old,
+            ", with any edits that you made meanwhile.",
         ));
     }
     say(&upgrade::settle(&app.workspace)?);

@@ -247,11 +247,11 @@ impl Bughunt {
         let progress = app.progress();
         let (folder, stage) = bughunt::plant(&source, &hunt, &progress)?;
         drop(progress);
-        say(&format!(
-            "{} contains one bug, in stage {stage} or an earlier one (seed {}).\nNext: cd into that folder and read README.md. The first build takes as long as your first build here.\n",
-            folder.display(),
-            hunt.seed
-        ));
+        let bug =
+            format!(" contains one bug, in stage {stage} or an earlier one (seed {}).", hunt.seed);
+        say(&app.paint().line_with_path("", &folder, &bug));
+        say("Next: cd into that folder and read README.md. The first build takes as long as your \
+             first build here.\n");
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -300,10 +300,8 @@ impl Upgrade {
         plan.mark_conflicts();
         let old = app.during("writing the files", || upgrade::apply(&app.workspace, &plan))?;
         say(&upgrade::settle(&app.workspace)?);
-        say(&format!(
-            "The upgrade is complete. Copies of the old files are in {} until you run cargo clean.\n",
-            old.display()
-        ));
+        let copies = "The upgrade is complete. Copies of the old files are in ";
+        say(&app.paint().line_with_path(copies, &old, " until you run cargo clean."));
         // A newer release may have a course that this grader cannot read.
         if let Ok(course) = app.workspace.course() {
             say(&Solved::of(&app.workspace)?.summary(&course));

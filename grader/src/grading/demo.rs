@@ -10,7 +10,7 @@ use std::process::{ExitCode, Stdio};
 
 use anyhow::{Context, Result, bail};
 
-use crate::grading::report::paint::say;
+use crate::grading::report::paint::{Paint, say};
 use crate::grading::viewer::{Shown, page};
 use crate::grading::{cargo_build, view};
 use crate::model::workspace::Workspace;
@@ -48,11 +48,11 @@ pub fn demo(workspace: &Workspace, seed: Option<u64>) -> Result<ExitCode> {
     }
     let file = folder.join("demo.html");
     write_page(&trace, &file, seed)?;
+    let page = Paint::detect(true).line_with_path("  page    ", &file, "");
     // Without a test's name, `view` opens the newest page.
     say(&format!(
-        "\nStep through this failure in the viewer, with every message and every log:\n\n  \
-         page    {}\n  see     cargo grade view\n",
-        file.display()
+        "\nStep through this failure in the viewer, with every message and every log:\n\n\
+         {page}  see     cargo grade view\n"
     ));
     Ok(ExitCode::SUCCESS)
 }

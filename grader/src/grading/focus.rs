@@ -30,6 +30,7 @@ use crate::grading::{failures, lint, results};
 use crate::model::course::{Course, Stage, Test};
 use crate::model::holes::Holes;
 use crate::model::workspace::Workspace;
+use crate::student::list::count;
 use crate::student::upgrade::carried::Carried;
 
 /// A run, with the choice of the stage to explain.
@@ -170,8 +171,8 @@ impl Focused {
         self.other.as_ref().unwrap_or(&self.graded.report).first_open()?.first_failure()
     }
 
-    /// Renders the table of results, and the line about the stages that were not run. That line is
-    /// all that a stage gets if the student has not begun it.
+    /// Renders the table of results, and the lines about tests and stages that were not run. Such a
+    /// line is all that a stage gets if the student has not begun it.
     pub(crate) fn table(&self, course: &Course, holes: &Holes, paint: Paint) -> String {
         let report = &self.graded.report;
         let not_run = report.stages.iter().filter(|stage| stage.standing() == Standing::NotRun);
@@ -184,6 +185,17 @@ impl Focused {
         let begun = begun.map(|stage| stage.id.clone()).collect();
         let marks = table::Marks { unchanged: self.unchanged.clone(), hidden, begun };
         let mut text = table::for_student(report, &marks, paint);
+        for stage in &report.stages {
+            let skipped = stage.count(Status::NotRun);
+            if skipped > 0 && matches!(stage.standing(), Standing::Failed | Standing::Undecided) {
+                text += &paint.dim(format!(
+                    "Skipped: {} of stage {}, because several others ran out of time or memory \
+                     (--no-fail-fast runs them all).\n",
+                    count(skipped, "test"),
+                    stage.id
+                ));
+            }
+        }
         if let Some(first) = report.first_open().filter(|_| !not_run.is_empty()) {
             text += &paint.dim(format!(
                 "Not run: {}. Stage {} comes first (--no-fail-fast runs them all).\n",

@@ -11,6 +11,7 @@ use clap::Args;
 use crate::generate::bugs;
 use crate::grading::grade::{Options, Programs, runner, wanted};
 use crate::grading::replay::programs;
+use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;
 use crate::grading::run::{Job, Runner};
 use crate::grading::verdict::{Outcome, Status};
@@ -243,7 +244,7 @@ fn newest(folder: &Path) -> Result<PathBuf> {
 fn show(page: &Path, no_open: bool) -> Result<String> {
     let opened = !no_open && open(page);
     let how = if opened { "opened" } else { "open this file in a browser" };
-    Ok(format!("The run is in {} ({how}).\n", page.display()))
+    Ok(Paint::detect(true).line_with_path("The run is in ", page, &format!(" ({how}).")))
 }
 
 /// Opens a page in the default browser. Returns false if there is no screen, or if the system's

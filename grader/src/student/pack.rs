@@ -15,6 +15,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 
 use crate::generate::submission::LARGEST;
+use crate::grading::report::paint::Paint;
 use crate::model::base::{BASE, Base};
 use crate::model::checkpoint::{Solved, name_stages};
 use crate::model::course::Course;
@@ -98,11 +99,11 @@ pub fn pack(workspace: &Workspace, course: &Course, out: &Path) -> Result<String
             name_stages(stages)
         );
     }
-    Ok(text
-        + &format!(
-            "Packed {packed} of your crates. Hand in {}\n`pack` runs no tests. `cargo grade --judge` runs them; a class may add hidden seeds.\n",
-            out.display()
-        ))
+    let hand_in = format!("Packed {packed} of your crates. Hand in ");
+    text += &Paint::detect(true).line_with_path(&hand_in, out, "");
+    Ok(
+        text + "`pack` runs no tests. `cargo grade --judge` runs them; a class may add hidden seeds.\n"
+    )
 }
 
 /// Returns the first syntax error of each source, as `FILE:LINE: what`.

@@ -10,7 +10,7 @@ use grader::grading::run::{Job, Runner};
 use grader::grading::verdict::Status;
 use grader::model::course::Limits;
 
-use crate::support::{HANG_TIMEOUT, scratch, write_script};
+use crate::support::{Course, HANG_TIMEOUT, scratch, write_script};
 
 /// Hangs until it has done so in `$times` tests, and passes from then on.
 const HANGS_AT_FIRST: &str = r#"
@@ -87,6 +87,20 @@ fn endless_allocations_end_only_a_students_own_run_early() {
     let all = [Fail, Fail, Fail, Fail, Fail, Fail, Pass, Pass];
     assert_eq!(after_six_endless_allocations(false, false), all, "with --no-fail-fast");
     assert_eq!(after_six_endless_allocations(true, true), all, "in a class");
+}
+
+#[test]
+fn a_run_that_ends_early_counts_its_skipped_tests() {
+    let course = Course::toy("skipped");
+    for number in 0..6 {
+        let name = format!("name = \"stage2::scan::case_{number}\"");
+        let rest = "after = \"2.scan\"\nweight = 1\nrule = \"A scan ends.\"";
+        course.append("grader/course.toml", &format!("\n[[stage.test]]\n{name}\n{rest}\n"));
+    }
+    let end = r#"eprintln!("memory allocation of 8 bytes failed"); std::process::exit(134);"#;
+    course.write("kv/tests/main.rs", &format!("fn main() {{ {end} }}\n"));
+    course.grade(&["2", "--jobs", "1"]).ends(1).says("0/7").says("Skipped: 3 tests of stage 2");
+    course.grade(&["2", "--no-fail-fast"]).ends(1).omits("Skipped");
 }
 
 /// Runs an endless script on one core with seven busy loops, until its time is up.

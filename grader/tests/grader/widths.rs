@@ -2,6 +2,10 @@
 
 #![cfg(target_os = "linux")]
 
+#[allow(dead_code, reason = "the grader uses the rest")]
+#[path = "../../src/grading/report/fit.rs"]
+mod fit;
+
 use crate::student::write_stage_1;
 use crate::support::Course;
 use crate::support::terminal::Terminal;
@@ -59,4 +63,51 @@ fn a_table_keeps_its_rows_and_code_stays_whole() {
     course.inject(LIB, "Store::get", &wrong);
     let Some(error) = screen(&course, &[]) else { return };
     assert!(error.contains(&long), "{error}");
+}
+
+#[test]
+fn colours_move_no_line_break() {
+    let plain = "  hint  a leader sends a message to each follower, in every heartbeat interval";
+    let paint = |text: &str| {
+        text.replace("hint", "\x1b[2mhint\x1b[0m").replace("leader", "\x1b[1;31mleader\x1b[0m")
+    };
+    assert_eq!(fit::width(&paint(plain)), plain.len());
+    for columns in 20..=plain.len() {
+        assert_eq!(fit::lines(&paint(plain), columns), paint(&fit::lines(plain, columns)));
+    }
+}
+
+#[test]
+fn no_width_splits_a_command() {
+    for (before, command, after) in [
+        ("To see this failure again, run ", "cargo grade replay a_test --seed 7", ". Then go on."),
+        ("Save your work with ", "`git commit --all --message Done`", " before you go on."),
+        ("  ", "git commit --all --message Done", ""),
+        ("    ", "tinykv ctl remove-store 4 --pd 127.0.0.1:2379", ""),
+    ] {
+        for columns in 20..=COLUMNS.into() {
+            let wrapped = fit::lines(&format!("{before}{command}{after}"), columns);
+            assert!(wrapped.contains(command), "in {columns} columns:\n{wrapped}");
+            let mut prose = wrapped.lines().filter(|line| !line.contains(command));
+            assert!(prose.all(|line| line.len() <= columns), "in {columns} columns:\n{wrapped}");
+        }
+    }
+}
+
+#[test]
+fn a_path_with_spaces_has_its_own_line_only_on_a_terminal() {
+    let course = Course::toy("spaces");
+    let folder = course.root.join("OneDrive - State University/Distributed Systems/my tinykv");
+    for (command, path, before) in [
+        ("handout", folder.clone(), "The starter is in"),
+        ("pack", folder.join("my work.zip"), "Hand in"),
+    ] {
+        let path = path.to_str().unwrap();
+        let _ = std::fs::remove_dir_all(&folder);
+        let Some(screen) = screen(&course, &[command, path]) else { return };
+        assert!(screen.lines().any(|line| line == format!("    {path}")), "{screen}");
+        std::fs::remove_dir_all(&folder).unwrap();
+        let piped = course.grade(&[command, path]).out;
+        assert!(piped.contains(&format!("{before} {path}")), "{piped}");
+    }
 }

@@ -24,6 +24,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use grader::cli::say;
+use grader::grading::report::paint::Paint;
 use grader::grading::view;
 use grader::model::workspace::Workspace;
 
@@ -153,11 +154,12 @@ pub fn build(options: &Options) -> Result<bool> {
     for part in &missing {
         say(&format!("{part}\n\n"));
     }
+    let paint = Paint::detect(true);
     match [index, live].iter().find(|page| page.exists()) {
         Some(page) if !options.no_open && view::open(page) => {
-            say(&format!("Opened {}\n", page.display()));
+            say(&paint.line_with_path("Opened ", page, ""));
         }
-        Some(page) => say(&format!("Open {} in a browser.\n", page.display())),
+        Some(page) => say(&paint.line_with_path("Open ", page, " in a browser.")),
         None => say("You can also read the chapters as they are: see docs/src/SUMMARY.md.\n"),
     }
     Ok(missing.is_empty())

@@ -242,7 +242,8 @@ impl Context<'_> {
             block("The last relevant lines of the trace:", &last);
         }
         if let Some(file) = &world.trace {
-            text += &format!("\n  The full trace: {}\n", file.display());
+            text += "\n";
+            text += &self.paint.line_with_path("  The full trace: ", file, "");
         }
         text
     }

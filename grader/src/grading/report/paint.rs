@@ -4,7 +4,7 @@
 use std::fmt::Display;
 use std::fs;
 use std::io::{IsTerminal, Write, stdout};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use super::fit;
@@ -48,6 +48,18 @@ impl Paint {
     /// Returns the columns that are left after an indent. A pipe has no limit.
     pub(crate) fn room(self, indent: usize) -> usize {
         self.columns.map_or(usize::MAX, |columns| columns.saturating_sub(indent))
+    }
+
+    /// Returns a line that names a path between two texts. On a terminal, the path gets an indented
+    /// line of its own, because wrapping would split it at its spaces.
+    pub fn line_with_path(self, before: &str, path: &Path, after: &str) -> String {
+        let path = path.display();
+        if self.columns.is_none() {
+            return format!("{before}{path}{after}\n");
+        }
+        let after = after.trim_start_matches([' ', ',', ':']);
+        let lines = format!("{}\n    {path}\n{after}", before.trim_end());
+        format!("{}\n", lines.trim_matches('\n'))
     }
 
     fn style(self, code: &str, text: impl Display) -> String {

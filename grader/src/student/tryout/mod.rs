@@ -170,11 +170,12 @@ pub(crate) fn run(
     let addresses = match (system.play)(&mut scene).and_then(|at| scene.rig.check().map(|()| at)) {
         Ok(addresses) => addresses,
         Err(why) => {
-            say(&format!(
-                "\n{} {why:#}\n\nThe logs are in {} until the next run. The tests explain a mistake \
-                 better than a log does, so run cargo grade first.\n",
-                paint.bad("failed:"),
-                scene.rig.keep_folder().display()
+            say(&format!("\n{} {why:#}\n\n", paint.bad("failed:")));
+            say(&paint.line_with_path(
+                "The logs are in ",
+                scene.rig.keep_folder(),
+                " until the next run. The tests explain a mistake better than a log does, so run \
+                 cargo grade first.",
             ));
             return Ok(false);
         }

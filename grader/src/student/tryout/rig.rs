@@ -15,6 +15,7 @@ use anyhow::{Context, Result, anyhow, bail};
 
 use crate::grading::cargo_build::Built;
 use crate::grading::process::{self, ProcessTree};
+use crate::grading::report::paint::Paint;
 use crate::model::workspace::Workspace;
 
 /// The time limit for each step. The reference needs a few seconds.
@@ -183,7 +184,7 @@ impl Rig {
             Some(format!("  {}: process {process}, {}\n", server.name, log.display()))
         };
         let servers: String = self.servers.iter().filter_map(line).collect();
-        format!("{servers}  logs and data: {}\n", self.folder.display())
+        servers + &Paint::detect(true).line_with_path("  logs and data: ", &self.folder, "")
     }
 
     /// Keeps the folder after the run, and returns it.
