@@ -69,6 +69,7 @@ fn servers_keep_their_majority_if_a_replaced_store_returns(
         storm.scheduler.borrow_mut().cluster.restore_store(dead).expect("it still has a peer");
         storm.run_for(WINDOW)?;
         storm.expect_repairs()?;
+        storm.expect_end("a kept store is buried", |scheduler| !scheduler.is_buried(dead))?;
     }
     Ok(())
 }
