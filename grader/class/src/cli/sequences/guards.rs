@@ -78,7 +78,8 @@ fn a_group_whose_cells_have_vanished_needs_review() {
         graded.with("export.csv", "id,group\nada,\nbo,\n").gives("--no-grading", ["", ""]);
 
     let alone = ungrouped.with("export.csv", "id,group\nada,red\nbo,\n");
-    alone.with("download/bo/kv/src/lib.rs", "// Partial\n").gives("", ["80.00", "36.00"]);
+    alone.with("download/bo/kv/src/lib.rs", "// Full\n// Bo's.\n").gives("", ["80.00"; 2]);
+    alone.with("download/bo/kv/src/lib.rs", "// Partial\n").gives("", ["80.00", ""]);
 
     // The column comes back with the teams of the next assignment.
     let regrouped = ungrouped.with("export.csv", "id,group\nada,red\nbo,blue\n");
