@@ -78,7 +78,9 @@ impl Sheet {
             vec!["student".to_owned()]
         } else {
             bail!(
-                "its first row, \"{first:.200}\", names no known column; add a header with `name`, `id`, `username` or `email`. If it is Moodle's worksheet, export it in English"
+                "its first row, \"{first:.200}\", names no known column; add a header with \
+                 `name`, `id`, `username` or `email`. If it is Moodle's worksheet, export it in \
+                 English"
             );
         };
         if rows.len() > ROWS {
