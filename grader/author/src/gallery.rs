@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result};
+use grader::grading::report::paint::Paint;
 use grader::grading::report::progress::Progress;
 use grader::grading::verdict::Status;
 use grader::grading::view;
@@ -143,7 +144,7 @@ pub fn make(
             Some(program) => photograph(program, &file, picture)?,
             None => " (no Chromium on the PATH, so no picture)".to_owned(),
         };
-        told += &format!("{}: {ended}{photo}\n", file.display());
+        told += &Paint::detect(true).line_with_path("", &file, &format!(": {ended}{photo}"));
     }
     Ok(told)
 }
@@ -171,7 +172,7 @@ fn photograph(program: &Path, page: &Path, picture: &Picture) -> Result<String> 
     if !status.success() || !image.is_file() {
         return Ok(format!(" (no picture: Chromium ended with {status})"));
     }
-    Ok(format!(", {}", image.display()))
+    Ok(Paint::detect(true).line_with_path(", ", &image, "").trim_end().to_owned())
 }
 
 fn chromium() -> Option<PathBuf> {

@@ -72,19 +72,30 @@ pub fn pack(workspace: &Workspace, course: &Course, out: &Path) -> Result<String
     fs::write(out, zip(&files).context("the sources are too large; remove generated files")?)
         .with_context(failed)?;
 
+    let paint = Paint::detect(true);
+    let advice = |todo: &str, loss: &str| {
+        let line = paint.line_with_path(todo, out, &format!(" was written, but {loss}."));
+        line.trim_end().to_owned()
+    };
     let uses = dependencies::added_uses(workspace, &files);
     ensure!(
         uses.is_empty(),
-        "your code will not compile in a class, which has only the course's dependencies: it uses {}\nRemove that dependency, and pack again. {} was written, but the files that do not compile would earn no points.",
+        "your code will not compile in a class, which has only the course's dependencies: it uses {}\n{}",
         some(&uses),
-        out.display()
+        advice(
+            "Remove that dependency, and pack again. ",
+            "the files that do not compile would earn no points"
+        )
     );
     let errors = syntax_errors(&files);
     ensure!(
         errors.is_empty(),
-        "these files are not valid Rust:\n  {}\nCorrect them, and pack again. {} was written, but a crate that does not compile earns no points, and neither do the projects after it.",
+        "these files are not valid Rust:\n  {}\n{}",
         errors.join("\n  "),
-        out.display()
+        advice(
+            "Correct them, and pack again. ",
+            "a crate that does not compile earns no points, and neither do the projects after it"
+        )
     );
     let mut text = given::notes(workspace, course);
     if !ignored.is_empty() {
@@ -100,7 +111,7 @@ pub fn pack(workspace: &Workspace, course: &Course, out: &Path) -> Result<String
         );
     }
     let hand_in = format!("Packed {packed} of your crates. Hand in ");
-    text += &Paint::detect(true).line_with_path(&hand_in, out, "");
+    text += &paint.line_with_path(&hand_in, out, "");
     Ok(
         text + "`pack` runs no tests. `cargo grade --judge` runs them; a class may add hidden seeds.\n"
     )

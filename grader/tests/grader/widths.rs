@@ -111,3 +111,15 @@ fn a_path_with_spaces_has_its_own_line_only_on_a_terminal() {
         assert!(piped.contains(&format!("{before} {path}")), "{piped}");
     }
 }
+
+#[test]
+fn the_path_of_a_faulty_archive_stays_whole() {
+    let course = Course::toy("faulty-archive");
+    course.append(LIB, "fn unfinished(\n");
+    let path = course.root.join("OneDrive - State University/Distributed Systems/my work.zip");
+    let path = path.to_str().unwrap();
+    course.grade(&["pack", path]).ends(2).complains(&format!("pack again. {path} was written,"));
+    let Some(terminal) = Terminal::open(COLUMNS) else { return };
+    let screen = terminal.with_errors().run(course.command(&["pack", path])).out;
+    assert!(screen.lines().any(|line| line == format!("    {path}")), "{screen}");
+}

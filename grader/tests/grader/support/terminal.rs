@@ -17,6 +17,8 @@ pub struct Terminal {
     screen: File,
     /// The end to which the program writes.
     device: File,
+    /// The program's standard error.
+    errors: Stdio,
 }
 
 impl Terminal {
@@ -32,13 +34,19 @@ impl Terminal {
         let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
         let device = rustix::fs::open(pty::ptsname(&screen, Vec::new())?, flags, Mode::empty())?;
         tcsetwinsize(&device, Winsize { ws_row: 24, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 })?;
-        Ok(Terminal { screen: screen.into(), device: device.into() })
+        Ok(Terminal { screen: screen.into(), device: device.into(), errors: Stdio::null() })
+    }
+
+    /// Makes the terminal show standard error, too.
+    pub fn with_errors(self) -> Self {
+        let errors = self.device.try_clone().expect("a file can be opened").into();
+        Terminal { errors, ..self }
     }
 
     /// Starts a command, and returns the process and its output. The command is dropped here,
     /// because the output ends only when all copies of the device are closed.
     pub fn spawn(self, mut command: Command) -> (Child, File) {
-        command.env("TERM", "xterm").stdout(self.device).stderr(Stdio::null());
+        command.env("TERM", "xterm").stdout(self.device).stderr(self.errors);
         (command.spawn().expect("the program starts"), self.screen)
     }
 
