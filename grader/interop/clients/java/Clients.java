@@ -19,6 +19,7 @@ import org.tikv.common.ByteWrapper;
 import org.tikv.common.PDClient;
 import org.tikv.common.TiConfiguration;
 import org.tikv.common.TiSession;
+import org.tikv.common.exception.TiClientInternalException;
 import org.tikv.common.replica.Region;
 import org.tikv.common.replica.ReplicaSelector;
 import org.tikv.common.replica.Store;
@@ -301,10 +302,26 @@ public final class Clients {
       }
     }
 
+    /** Repeats a scan that has met a stopped store, as docs/src/clients.md advises. */
+    private Map<String, String> readAll() {
+      long began = System.nanoTime();
+      while (true) {
+        try {
+          Iterator<KvPair> pairs = session.createSnapshot().scanPrefix(bytes(prefix));
+          return texts(() -> pairs);
+        } catch (TiClientInternalException error) {
+          boolean isStopped =
+              String.valueOf(error.getCause()).endsWith("ScanResponse failed without a cause");
+          if (!isStopped || since(began) * 1000 > PATIENCE) {
+            throw error;
+          }
+        }
+      }
+    }
+
     @Override
     void scan() {
-      Iterator<KvPair> pairs = session.createSnapshot().scanPrefix(bytes(prefix));
-      Map<String, String> found = texts(() -> pairs);
+      Map<String, String> found = readAll();
       check("snapshot scan", List.copyOf(found.entrySet()), List.copyOf(values.entrySet()));
       scans++;
       long wanted = now() - (SAFE_POINT_AGE << 18);
