@@ -6,9 +6,12 @@ use std::path::Path;
 
 use flate2::read::GzDecoder;
 use interop::server::Server;
+use interop::wait::until;
 use tar::Archive;
 use tempfile::TempDir;
-use tikv_client::{KvPair, RawClient, Snapshot, TransactionClient, TransactionOptions};
+use tikv_client::{
+    Error, KvPair, RawClient, Result, Snapshot, TransactionClient, TransactionOptions,
+};
 
 const FORMAT_1: [&str; 2] = ["b1f549f", "41ba338"];
 const FORMAT_2: [&str; 8] =
@@ -22,10 +25,22 @@ fn unpack(name: &str) -> TempDir {
     dir
 }
 
-async fn has_the_raw_keys(server: &Server) {
+/// Runs a check, and repeats it while a region has no leader. A cluster is ready before its first
+/// elections have ended. Wrong data and all other errors fail at once.
+///
+/// Each check connects anew, because a client's raw scans never forget that a region had no leader.
+async fn check(server: &Server, has_data: impl AsyncFn(&Server) -> Result<()>) {
+    let attempt = async || match has_data(server).await {
+        Err(Error::LeaderNotFound { .. }) => None,
+        result => Some(result),
+    };
+    until("the regions have leaders", attempt).await.expect("it serves");
+}
+
+async fn has_the_raw_keys(server: &Server) -> Result<()> {
     let client = RawClient::new(vec![server.pd_addr.clone()]).await.expect("it connects");
     let range = "fixture/raw/".to_owned().."fixture/raw0".to_owned();
-    let found = client.scan(range, 100).await.expect("it serves");
+    let found = client.scan(range, 100).await?;
     let mut found: Vec<(String, String)> =
         found.into_iter().map(|KvPair(key, value)| (text(key.into()), text(value))).collect();
     let mut expected: Vec<_> =
@@ -33,6 +48,7 @@ async fn has_the_raw_keys(server: &Server) {
     expected.sort();
     found.sort();
     assert_eq!(found, expected);
+    Ok(())
 }
 
 fn text(bytes: Vec<u8>) -> String {
@@ -45,17 +61,18 @@ async fn snapshot(server: &Server) -> Snapshot {
     client.snapshot(now, TransactionOptions::new_optimistic())
 }
 
-async fn has_the_long_values(server: &Server) {
+async fn has_the_long_values(server: &Server) -> Result<()> {
     let client = RawClient::new(vec![&server.pd_addr]).await.expect("it connects");
-    assert_eq!(client.get("longraw".to_owned()).await.unwrap(), Some(vec![b'y'; 1000]));
-    let long = snapshot(server).await.get("long".to_owned()).await.unwrap();
+    assert_eq!(client.get("longraw".to_owned()).await?, Some(vec![b'y'; 1000]));
+    let long = snapshot(server).await.get("long".to_owned()).await?;
     assert_eq!(long, Some(vec![b'x'; 1000]));
+    Ok(())
 }
 
-async fn has_the_accounts(server: &Server) {
+async fn has_the_accounts(server: &Server) -> Result<()> {
     let mut snapshot = snapshot(server).await;
     for n in 1..=40 {
-        let found = snapshot.get(format!("acct{n}")).await.expect("it serves").map(text);
+        let found = snapshot.get(format!("acct{n}")).await?.map(text);
         let expected = match n {
             1 => Some("11".to_owned()),
             40 => None,
@@ -63,6 +80,7 @@ async fn has_the_accounts(server: &Server) {
         };
         assert_eq!(found, expected, "acct{n}");
     }
+    Ok(())
 }
 
 #[tokio::test]
@@ -71,7 +89,7 @@ async fn a_standalone_server_of_b1f549f() {
     // The first start upgrades the directory, and the second one opens the upgraded directory.
     for _ in 0..2 {
         let server = Server::on(&data);
-        has_the_raw_keys(&server).await;
+        check(&server, has_the_raw_keys).await;
         server.kill();
     }
 }
@@ -85,10 +103,10 @@ async fn clusters_with_one_scheduler() {
         let data = unpack(&format!("{commit}/cluster-{end}.tar.gz"));
         for _ in 0..2 {
             let server = Server::cluster_on(&data);
-            has_the_raw_keys(&server).await;
-            has_the_accounts(&server).await;
+            check(&server, has_the_raw_keys).await;
+            check(&server, has_the_accounts).await;
             if commit == "41ba338" {
-                has_the_long_values(&server).await;
+                check(&server, has_the_long_values).await;
             }
             server.kill();
         }
@@ -103,8 +121,8 @@ async fn clusters_with_three_schedulers() {
     for data in samples.iter().chain(&samples) {
         let mut server = Server::cluster_with(&flags, data);
         server.pd_addr = flags[3].into();
-        has_the_raw_keys(&server).await;
-        has_the_accounts(&server).await;
+        check(&server, has_the_raw_keys).await;
+        check(&server, has_the_accounts).await;
         server.kill();
     }
 }
@@ -114,7 +132,7 @@ async fn clusters_of_raw_keys() {
     let samples = FORMAT_2.map(|commit| unpack(&format!("{commit}/cluster-raw.tar.gz")));
     for data in samples.iter().chain(&samples) {
         let server = Server::cluster_with(&["--raw-only"], data);
-        has_the_raw_keys(&server).await;
+        check(&server, has_the_raw_keys).await;
         server.kill();
     }
 }
