@@ -49,11 +49,10 @@ fn of_a_suite(name: &str) -> bool {
 }
 
 /// Names that do not come from the course.
-const FOREIGN: [&str; 7] = [
+const FOREIGN: [&str; 6] = [
     "CARGO_BUILD_JOBS",
     "HTTPS_PROXY",
     "HashMap",
-    "LeaderNotFound",
     "batch_get_for_update",
     "cleanup_locks",
     "get_for_update",
