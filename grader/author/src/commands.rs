@@ -237,12 +237,13 @@ fn similar(args: Similar, app: &App) -> Result<ExitCode> {
             let options = similar::corpus::Options {
                 checkpoints: app.checkpoints(),
                 skips_untouched: true,
+                only_closest: args.json.is_none(),
                 progress: app.progress(),
             };
             similar::with_options(&app.workspace, &course, &all[0], &all[1..], &options)
         });
     let _ = std::fs::remove_dir_all(&scratch);
-    let (found, remarks) = found?;
+    let similar::Outcome { found, lists, remarks } = found?;
     if !remarks.unmerged.is_empty() {
         eprintln!(
             "warning: {} cannot be brought to this release, because {BASE} is missing or a merge \
@@ -258,10 +259,10 @@ fn similar(args: Similar, app: &App) -> Result<ExitCode> {
             names.join("; ")
         ));
     }
-    say(&similar::report::text(&found, app.paint()));
+    say(&similar::report::text_of_lists(&found.corpus, &lists, app.paint()));
     if let Some(file) = args.out {
         let file = app.here.join(file);
-        std::fs::write(&file, similar::report::page(&found))
+        std::fs::write(&file, similar::page::render(&found.corpus, &lists))
             .with_context(|| format!("cannot write {}", file.display()))?;
     }
     if let Some(file) = args.json {

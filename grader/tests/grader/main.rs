@@ -46,6 +46,7 @@ mod read_lines;
 mod resetting;
 mod running;
 mod similar;
+mod similar_report;
 mod small_cases;
 mod start;
 mod steps;

@@ -10,6 +10,7 @@ use grader::grading::report::progress::Progress;
 use grader::model::track::{CORE_SOURCES, replaces};
 use grader::model::workspace::Workspace;
 
+use crate::similar_report::{assert_released_shares, functions, pairs};
 use crate::support::Course;
 
 const LIB: &str = "kv/src/lib.rs";
@@ -75,11 +76,18 @@ fn the_reference_other_years_and_the_zoo_are_compared_too() {
     course.write(&format!("class/eve/{LIB}"), &mistaken);
     course.write(&format!("last-year/mia/{LIB}"), &course.read(LIB));
     course
-        .grade(&["similar", "class", "--against", "last-year"])
+        .grade(&["similar", "class", "--against", "last-year", "--json", "out.json"])
         .ends(0)
         .says("ada reference")
         .says("ada last-year/mia")
-        .says("eve has code that is otherwise only in bug 1-01 of the zoo");
+        .omits("1-01");
+    // Right code can have a bug's few tokens, too, so only programs are told.
+    let json: serde_json::Value = serde_json::from_str(&course.read("out.json")).unwrap();
+    assert_eq!(json["mistakes"], serde_json::json!([{"who": "eve", "bug": "1-01", "share": 1.0}]));
+    let workspace = Workspace::find(&course.root).unwrap();
+    let class = course.root.join("class");
+    let found = author::similar::similar(&workspace, &workspace.course().unwrap(), &class, &[]);
+    assert_eq!(found.unwrap().carriers.len(), 1);
 }
 
 #[test]
@@ -227,6 +235,17 @@ fn one_run_compares_both_tracks() {
     let ran = course.grade(&["similar", "class"]);
     ran.ends(0).says("ada reference").says("cyd reference");
     assert!(!ran.out.contains("bob"), "{}", ran.out);
+
+    // The course's Raft is given to Bob, even beside code that he shares with Dan.
+    course.write(&format!("tracks/bob/{core}"), &election);
+    course.write(&format!("tracks/bob/{own}"), &functions("a b c"));
+    course.write(&format!("tracks/dan/{core}"), &election);
+    course.write(&format!("tracks/dan/{own}"), &functions("a d"));
+    course.write(&format!("tracks/eve/{core}"), &functions("b e f g"));
+    course.grade(&["similar", "tracks", "--json", "out.json"]).ends(0);
+    let spans = pairs(&course).into_iter().filter(|pair| pair.who == "bob").flat_map(|p| p.spans);
+    assert_eq!(Vec::from_iter(spans.map(|span| span.who.starts_with(&own))), [true; 2]);
+    assert_released_shares(&course, &["bob, dan: 0.453333333333", "bob, eve: 0.312500000000"]);
 }
 
 #[test]

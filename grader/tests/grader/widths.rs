@@ -15,7 +15,7 @@ const COLUMNS: u16 = 80;
 const LIB: &str = "kv/src/lib.rs";
 
 /// Returns the output on a terminal, or `None` if the test is skipped.
-fn screen(course: &Course, arguments: &[&str]) -> Option<String> {
+pub fn screen(course: &Course, arguments: &[&str]) -> Option<String> {
     let mut command = course.command(arguments);
     command.env("NO_COLOR", "1");
     Some(Terminal::open(COLUMNS)?.run(command).out)

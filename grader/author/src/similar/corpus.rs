@@ -15,9 +15,10 @@ use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 
 use super::handed::Handed;
-use super::partners;
+use super::own::OwnCode;
 use super::tokens::{Token, names, tokens};
 use super::winnow::{Print, prints, runs};
+use super::{cores, partners};
 use crate::zoo;
 
 /// A source file.
@@ -154,7 +155,7 @@ impl Starter {
 }
 
 /// The name of a submission, and the folder with its course.
-type Member = (String, std::path::PathBuf);
+pub(super) type Member = (String, std::path::PathBuf);
 
 /// Reads the class in `class`, the `others` (each a workspace or a folder of workspaces), the
 /// reference and the zoo.
@@ -167,7 +168,7 @@ pub fn read(
     class: &Path,
     others: &[std::path::PathBuf],
 ) -> Result<Corpus> {
-    Ok(with_options(workspace, course, class, others, &Options::default())?.0)
+    Ok(with_options(workspace, course, class, others, &Options::default())?.corpus)
 }
 
 /// The choices of the command `similar` for reading a class.
@@ -178,6 +179,9 @@ pub(crate) struct Options<'a> {
     /// True if a file that equals the starter's gets neither text nor tokens. It has no fingerprint
     /// anyway, and most files of a work are such files.
     pub skips_untouched: bool,
+    /// True if neither all pairs nor the zoo's mistakes are wanted. A work's tokens are then dropped
+    /// as soon as its own code is known.
+    pub only_closest: bool,
     pub progress: Progress,
 }
 
@@ -190,6 +194,29 @@ pub(crate) struct Remarks {
     pub unmerged: Vec<String>,
 }
 
+impl Remarks {
+    /// Adds the names of other submissions. All lists stay sorted.
+    fn absorb(&mut self, other: Remarks) {
+        let add = |names: &mut Vec<String>, more| {
+            names.extend(more);
+            names.sort();
+        };
+        add(&mut self.unmerged, other.unmerged);
+        for (checkpoint, names) in other.takers {
+            add(self.takers.entry(checkpoint).or_default(), names);
+        }
+    }
+}
+
+/// The result of reading a class.
+#[derive(Default)]
+pub(super) struct Reading {
+    pub corpus: Corpus,
+    /// The own code of each work of the corpus.
+    pub own: Vec<OwnCode>,
+    pub remarks: Remarks,
+}
+
 /// Works like [`read`], with these options.
 pub(super) fn with_options(
     workspace: &Workspace,
@@ -197,8 +224,8 @@ pub(super) fn with_options(
     class: &Path,
     others: &[std::path::PathBuf],
     options: &Options<'_>,
-) -> Result<(Corpus, Remarks)> {
-    let Options { checkpoints, skips_untouched, progress } = options;
+) -> Result<Reading> {
+    let Options { checkpoints, skips_untouched, only_closest, progress } = options;
     let folders: Vec<String> = workspace.student_folders(course)?.into_values().collect();
     let (found, left_out) = members(class, &folders)?;
     progress.phase("finding the tracks", found.len());
@@ -208,7 +235,7 @@ pub(super) fn with_options(
     };
     let (copy, its_course);
     let mut tracks = vec![(workspace, course)];
-    if track::is_offered(workspace) && found.iter().any(is_on_track) {
+    if track::is_offered(workspace) && cores::map(&found, is_on_track).contains(&true) {
         copy = track::reference(workspace)?;
         its_course = copy.course()?;
         tracks.push((&copy, &its_course));
@@ -219,47 +246,64 @@ pub(super) fn with_options(
     let (widest, course) = tracks[tracks.len() - 1];
     let handed = Handed::of(widest, course, &starter, checkpoints)?;
     let reader = Reader::new(&tracks, &folders)?;
-    let mut remarks = Remarks::default();
-    let mut corpus = Corpus { left_out, ..Corpus::default() };
-    let groups = partners::read(class)?;
-    // The index of each group's work, once its first member is read.
-    let mut begun = BTreeMap::new();
-    progress.phase("reading the submissions", found.len());
-    for (name, root) in found {
-        progress.step(&name);
-        let group = groups.iter().position(|group| group.contains(&name));
-        let (theirs, is_merged) = reader.read(&root)?;
-        remarks.unmerged.extend((!is_merged).then(|| name.clone()));
-        let mut work = starter.work(name, Kind::Submission, &theirs.sources);
-        if let Some(checkpoint) = handed.leave_out(&mut work, theirs.is_on_track == Some(true)) {
-            remarks.takers.entry(checkpoint.into()).or_default().push(work.name.clone());
-        }
-        let next = corpus.works.len();
-        match group.and_then(|group| corpus.works.get_mut(*begun.entry(group).or_insert(next))) {
-            Some(partner) => partner.absorb(work),
-            None => corpus.works.push(work),
-        }
-    }
-    if corpus.works.is_empty() {
+    let groups = partners::groups(class, &found)?;
+    if groups.is_empty() {
         bail!(
             "{} contains no submission: a submission is a folder that contains {} or another project folder{}",
             class.display(),
             folders.first().map_or("", String::as_str),
-            if corpus.left_out.is_empty() { "" } else { "; unpack archives first" }
+            if left_out.is_empty() { "" } else { "; unpack archives first" }
         );
     }
-    progress.phase("comparing", 0);
+    let reduce = |mut work: Work| {
+        let own = OwnCode::of(&work);
+        if *only_closest {
+            work.sources.iter_mut().for_each(|source| source.tokens = Vec::new());
+        }
+        // The lexer keeps a copy of each text that its thread has read.
+        proc_macro2::extra::invalidate_current_thread_spans();
+        (work, own)
+    };
+
+    progress.phase("reading the submissions", found.len());
+    let submissions = cores::map(&groups, |group| -> Result<_> {
+        let (work, remarks) = reader.group(group, &starter, &handed, progress)?;
+        Ok((reduce(work), remarks))
+    });
+    let mut reading = Reading::default();
+    reading.corpus.left_out = left_out;
+    for submission in submissions {
+        let (work, remarks) = submission?;
+        reading.add(work);
+        reading.remarks.absorb(remarks);
+    }
     for other in others {
-        for (name, root) in members(other, &folders)?.0 {
-            let files = reader.read(&root)?.0.sources;
+        let found = members(other, &folders)?.0;
+        progress.phase("reading the other works", found.len());
+        let works = cores::map(&found, |(name, root)| -> Result<_> {
+            progress.step(name);
             let name = format!("{}/{name}", file_name(other));
-            corpus.works.push(starter.work(name, Kind::Other, &files));
+            Ok(reduce(starter.work(name, Kind::Other, &reader.read(root)?.0.sources)))
+        });
+        for work in works {
+            reading.add(work?);
         }
     }
+    progress.phase("comparing", 0);
     let solution = starter.work("reference".into(), Kind::Reference, &reference);
-    corpus.mistakes = mistakes(workspace, &reference, &starter, &solution)?;
-    corpus.works.push(solution);
-    Ok((corpus, remarks))
+    if !only_closest {
+        reading.corpus.mistakes = mistakes(workspace, &reference, &starter, &solution)?;
+    }
+    let own = OwnCode::of(&solution);
+    reading.add((solution, own));
+    Ok(reading)
+}
+
+impl Reading {
+    fn add(&mut self, (work, own): (Work, OwnCode)) {
+        self.corpus.works.push(work);
+        self.own.push(own);
+    }
 }
 
 /// Returns the workspaces in a folder, which may be a workspace itself. Also returns the names of
@@ -312,6 +356,33 @@ impl<'a> Reader<'a> {
             reader.given.extend(course.stages.iter().flat_map(|stage| &stage.given));
         }
         Ok(reader)
+    }
+
+    /// Reads the submissions of a group, which must not be empty, as one work.
+    fn group(
+        &self,
+        group: &[&Member],
+        starter: &Starter,
+        handed: &Handed,
+        progress: &Progress,
+    ) -> Result<(Work, Remarks)> {
+        let mut remarks = Remarks::default();
+        let mut read = |(name, root): &Member| -> Result<Work> {
+            progress.step(name);
+            let (theirs, is_merged) = self.read(root)?;
+            remarks.unmerged.extend((!is_merged).then(|| name.clone()));
+            let mut work = starter.work(name.clone(), Kind::Submission, &theirs.sources);
+            let is_on_track = theirs.is_on_track == Some(true);
+            if let Some(checkpoint) = handed.leave_out(&mut work, is_on_track) {
+                remarks.takers.entry(checkpoint.into()).or_default().push(name.clone());
+            }
+            Ok(work)
+        };
+        let mut work = read(group[0])?;
+        for partner in &group[1..] {
+            work.absorb(read(partner)?);
+        }
+        Ok((work, remarks))
     }
 
     /// Also returns true if the work is known to be of today's release now.

@@ -4,6 +4,7 @@
 //! *taken* a checkpoint if the submission has nearly all of its solutions. All other students keep
 //! their earlier stages in the comparison, also where those match the reference.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
@@ -88,7 +89,8 @@ impl Handed {
     /// Removes the fingerprints of handed code from a work. Returns its last checkpoint, if any.
     pub fn leave_out(&self, work: &mut Work, is_on_track: bool) -> Option<&str> {
         let mut handed = if is_on_track { self.raft.clone() } else { BTreeSet::new() };
-        let theirs: BTreeSet<u64> = work.sources.iter().flat_map(|s| runs(&s.tokens)).collect();
+        let theirs: LazyCell<BTreeSet<u64>, _> =
+            LazyCell::new(|| work.sources.iter().flat_map(|s| runs(&s.tokens)).collect());
         let mut last = None;
         for (name, code) in &self.checkpoints {
             // A submission may lack whole projects, and a student may have kept their own Raft.

@@ -1,13 +1,17 @@
 //! `cargo grade similar DIR`: finds submissions that share code.
 //!
 //! The sources of a class are compared with each other, with the public reference, and with the
-//! works given by `--against` (older releases, other years). They are also compared with the bugs
-//! of the zoo, because a student may hand in the code of a bug hunt. Each file is [turned into
+//! works given by `--against` (older releases, other years). Each file is [turned into
 //! tokens](tokens), so that renaming, formatting and comments make no difference. The code of the
 //! starter is removed. [Winnowing](winnow) selects some fingerprints of the rest. A fingerprint
-//! that most of the class has [counts less](compare). The [`report`] shows the lines side by side.
-//! [`partners`] may share code, so their submissions form one work. Checkpoints are removed only
-//! for the students who were [`handed`] them.
+//! that most of the class has [counts less](compare). [`partners`] may share code, so their
+//! submissions form one work. Checkpoints are removed only for the students who were [`handed`] them.
+//!
+//! The [`report`] lists each student's [`closest`] matches. Its [`page`] shows their common lines,
+//! the [`spans`], which lie in the students' [`own`] code.
+//!
+//! Only programs get every pair, and the works that have code of a bug in the zoo. Both cost much
+//! more than the lists, and the few tokens of a bug often occur in right code, too.
 //!
 //! The result is not a verdict. Students who worked together at a whiteboard, copied from each
 //! other, or read the same book all look the same. The report only shows where a person should
@@ -15,11 +19,16 @@
 //! One compares syntax trees, which detects reordered statements (MOSS and JPlag do this). The
 //! other examines the history of a student's commits (course platforms do this).
 
+mod closest;
 pub mod compare;
+mod cores;
 pub mod corpus;
 pub(crate) mod handed;
+mod own;
+pub(crate) mod page;
 pub mod partners;
 pub mod report;
+mod spans;
 pub mod tokens;
 pub mod winnow;
 
@@ -50,7 +59,14 @@ pub fn similar(
     class: &Path,
     against: &[PathBuf],
 ) -> Result<Similar> {
-    Ok(with_options(workspace, course, class, against, &corpus::Options::default())?.0)
+    Ok(with_options(workspace, course, class, against, &corpus::Options::default())?.found)
+}
+
+/// The result of the command.
+pub(crate) struct Outcome {
+    pub found: Similar,
+    pub lists: Vec<closest::List>,
+    pub remarks: corpus::Remarks,
 }
 
 /// Works like [`similar`], with these options.
@@ -60,9 +76,16 @@ pub(crate) fn with_options(
     class: &Path,
     against: &[PathBuf],
     options: &corpus::Options<'_>,
-) -> Result<(Similar, corpus::Remarks)> {
-    let (corpus, remarks) = corpus::with_options(workspace, course, class, against, options)?;
-    let pairs = compare::pairs(&corpus);
-    let carriers = compare::carriers(&corpus);
-    Ok((Similar { corpus, pairs, carriers }, remarks))
+) -> Result<Outcome> {
+    let corpus::Reading { corpus, own, remarks } =
+        corpus::with_options(workspace, course, class, against, options)?;
+    let comparison = compare::Comparison::new(&corpus.works, own);
+    let lists = closest::lists(&comparison);
+    let mut pairs = Vec::new();
+    let mut carriers = Vec::new();
+    if !options.only_closest {
+        pairs = comparison.pairs();
+        carriers = compare::carriers(&corpus);
+    }
+    Ok(Outcome { found: Similar { corpus, pairs, carriers }, lists, remarks })
 }

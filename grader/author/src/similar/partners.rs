@@ -3,11 +3,14 @@
 //! `cargo grade class unpack --roster` writes it next to the students' folders. Each line has the
 //! folders of one group, separated by tabs. A group is compared as one work.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
 use anyhow::{Context, Result};
+
+use super::corpus::Member;
 
 /// The name of the list. It is hidden, so that no command takes it for a submission.
 const FILE: &str = ".partners";
@@ -23,6 +26,24 @@ pub fn read(class: &Path) -> Result<Vec<Vec<String>>> {
         text => text.with_context(|| format!("cannot read {}", path.display()))?,
     };
     Ok(text.lines().map(|line| line.split('\t').map(str::to_owned).collect()).collect())
+}
+
+/// Sorts the submissions of a class into groups, in the order of their first members. A student
+/// without partners is a group of one.
+pub(super) fn groups<'a>(class: &Path, members: &'a [Member]) -> Result<Vec<Vec<&'a Member>>> {
+    let lines = read(class)?;
+    let mut groups: Vec<Vec<&Member>> = Vec::new();
+    // The index of each line's group, once its first member is found.
+    let mut begun = BTreeMap::new();
+    for member in members {
+        let line = lines.iter().position(|names| names.contains(&member.0));
+        let next = groups.len();
+        match line.and_then(|line| groups.get_mut(*begun.entry(line).or_insert(next))) {
+            Some(group) => group.push(member),
+            None => groups.push(vec![member]),
+        }
+    }
+    Ok(groups)
 }
 
 /// Writes the list into the folder of a class, if there are groups.

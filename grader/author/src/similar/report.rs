@@ -1,26 +1,31 @@
 //! Reports the result: as text, as JSON, and as a page that shows the lines side by side.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
 use anyhow::{Context, Result};
 use grader::grading::report::explain::wrap;
-use grader::grading::report::html;
 use grader::grading::report::paint::Paint;
+use grader::student::list::count;
 use serde::Serialize;
 
 use super::Similar;
-use super::compare::{Pair, Span};
-use super::corpus::{Kind, Work};
+use super::closest::{self, List};
+use super::compare::{Comparison, Pair};
+use super::corpus::{Corpus, Kind, Work};
 
-/// The number of rows that the text shows.
+/// The number of rows that the text shows of each list.
 const ROWS: usize = 20;
 
 /// The number of names that the text shows for works that were not compared.
 const NAMES: usize = 10;
 
-/// The number of spans per pair that the page shows.
-const SPANS: usize = 12;
+/// The width of a row's share and lines, with the spaces after them.
+const NUMBER_COLUMNS: usize = 14;
+
+/// A longer name does not widen its column.
+const MAX_NAME_COLUMNS: usize = 40;
 
 /// An explanation of the numbers and their limits. Every report contains it.
 pub const PROSE: &str = "\
@@ -31,54 +36,91 @@ one, or whether the two students were allowed to work together. A low share prov
 thoroughly is not found. Read the lines before you speak with a student, and ask the student to explain the code \
 (`cargo grade viva`).";
 
-/// Renders the pairs as text, sorted by share. Pairs with the reference come first.
+/// The text of an empty list.
+pub(super) const NO_ROW: &str = "no pair shares enough code to be reported";
+
+/// Renders each student's closest match as text: among classmates, among the other works, and with
+/// the reference. Each list is sorted by share.
 pub fn text(found: &Similar, paint: Paint) -> String {
-    let works = &found.corpus.works;
-    let name = |at: usize| works[at].name.as_str();
-    let width = works.iter().map(|w| w.name.len()).max().unwrap_or(0).clamp(4, 40);
-    let head = format!("{:>5}  {:<width$}  {:<width$}  {}", "share", "who", "with", "longest");
-    let mut text = paint.dim(head) + "\n";
-    for pair in found.pairs.iter().take(ROWS) {
-        let longest = pair.spans.iter().max_by_key(|s| s.tokens);
-        let place = longest.map_or(String::new(), |s| place(&works[pair.left], s.left));
-        let row = format!(
-            "{:>5}  {:<width$}  {:<width$}  {place}",
-            percent(pair.share),
-            name(pair.left),
-            name(pair.right),
-        );
-        text += &if works[pair.right].kind == Kind::Reference { paint.strong(row) } else { row };
-        text.push('\n');
-    }
-    if found.pairs.len() > ROWS {
-        let _ = writeln!(text, "       {} more (--out shows all)", found.pairs.len() - ROWS);
-    }
-    if found.pairs.is_empty() {
-        text += "       no pair shares enough code to be reported\n";
-    }
-    for carrier in &found.carriers {
-        let who = name(carrier.work);
-        let _ = writeln!(
-            text,
-            "\n{who} has code that is otherwise only in bug {} of the zoo ({} of the bug's code): {}",
-            carrier.bug,
-            percent(carrier.share),
-            carrier.what
-        );
-    }
+    text_of_lists(&found.corpus, &lists(found), paint)
+}
+
+pub(crate) fn text_of_lists(corpus: &Corpus, lists: &[List], paint: Paint) -> String {
+    let works = &corpus.works;
+    let section = |list: &List| {
+        let title = paint.strong(title(list));
+        format!("{title}\n{}\n{}", median(list), table(works, list, paint))
+    };
+    let mut text = Vec::from_iter(lists.iter().map(section)).join("\n");
     for work in works.iter().filter(|w| !w.unread.is_empty()) {
         let _ =
             writeln!(text, "\nskipped in the work of {}: {}", work.name, work.unread.join("; "));
     }
-    if let Some(left_out) = left_out(found, NAMES) {
+    if let Some(left_out) = left_out(corpus, NAMES) {
         let _ = writeln!(text, "\n{left_out}");
     }
-    text + "\n" + &wrap(PROSE, 100).join("\n") + "\n"
+    text + "\n" + &wrap(PROSE, paint.room(0).min(100)).join("\n") + "\n"
+}
+
+pub(super) fn title(list: &List) -> &'static str {
+    match list.kind {
+        Kind::Submission => "The closest classmate",
+        Kind::Other => "The closest work after --against",
+        Kind::Reference => "The reference",
+    }
+}
+
+pub(super) fn median(list: &List) -> String {
+    if list.students == 0 {
+        return "No student has code of their own.".into();
+    }
+    let students = count(list.students, "student");
+    format!("The median share is {}, for {students} with own code.", percent(list.median))
+}
+
+/// Renders the first rows of a list. If they are too wide, each place gets a line of its own.
+fn table(works: &[Work], list: &List, paint: Paint) -> String {
+    if list.rows.is_empty() {
+        return format!("       {NO_ROW}\n");
+    }
+    let mut cells = vec![["share", "lines", "who", "with", "longest"].map(String::from)];
+    for closest::Row { pair, lines } in list.rows.iter().take(ROWS) {
+        let (who, with) = (&works[pair.left], &works[pair.right]);
+        let longest = pair.spans.iter().max_by_key(|s| s.tokens);
+        let place = longest.map_or(String::new(), |s| place(who, s.left));
+        cells.push([
+            percent(pair.share),
+            lines.to_string(),
+            who.name.clone(),
+            with.name.clone(),
+            place,
+        ]);
+    }
+    let width = |column: usize| cells.iter().map(|row| row[column].chars().count()).max();
+    let [who_width, with_width] =
+        [2, 3].map(|column| width(column).unwrap_or(0).min(MAX_NAME_COLUMNS));
+    let before_place = NUMBER_COLUMNS + who_width + 2 + with_width + 2;
+    let fits = width(4).unwrap_or(0) <= paint.room(before_place);
+    let mut text = String::new();
+    for (at, [share, lines, who, with, place]) in cells.iter().enumerate() {
+        let start = format!("{share:>5}  {lines:>5}  {who:<who_width$}");
+        let row = if fits {
+            format!("{start}  {with:<with_width$}  {place}")
+        } else {
+            format!("{start}  {with}\n{:NUMBER_COLUMNS$}{}", "", paint.dim(place))
+        };
+        let row = row.trim_end();
+        let _ = writeln!(text, "{}", if at == 0 { paint.dim(row) } else { row.into() });
+    }
+    if list.rows.len() > ROWS {
+        let _ = writeln!(text, "       {} more (--out shows all)", list.rows.len() - ROWS);
+    }
+    text
 }
 
 /// Lists the entries that were not compared, with at most `most` names.
-fn left_out(found: &Similar, most: usize) -> Option<String> {
-    let (left_out, works) = (&found.corpus.left_out, &found.corpus.works);
+pub(super) fn left_out(corpus: &Corpus, most: usize) -> Option<String> {
+    let (left_out, works) = (&corpus.left_out, &corpus.works);
     let compared = works.iter().filter(|w| w.kind == Kind::Submission).count();
     let named: Vec<&str> = left_out.iter().take(most).map(String::as_str).collect();
     (!left_out.is_empty()).then(|| {
@@ -92,11 +134,11 @@ fn left_out(found: &Similar, most: usize) -> Option<String> {
     })
 }
 
-fn place(work: &Work, (file, first, last): (usize, usize, usize)) -> String {
+pub(super) fn place(work: &Work, (file, first, last): (usize, usize, usize)) -> String {
     format!("{}:{first}-{last}", work.sources[file].path)
 }
 
-fn percent(share: f64) -> String {
+pub(super) fn percent(share: f64) -> String {
     format!("{:.0}%", share * 100.0)
 }
 
@@ -154,71 +196,18 @@ pub fn json(found: &Similar, file: &Path) -> Result<()> {
     std::fs::write(file, text + "\n").with_context(|| format!("cannot write {}", file.display()))
 }
 
-/// Renders the page: a table, followed by the lines of each pair side by side.
+/// Renders the page: the lists of [`text`] with all rows, followed by common lines side by side.
 pub fn page(found: &Similar) -> String {
-    let works = &found.corpus.works;
-    let mut page = String::from(HEAD);
-    let _ = write!(
-        page,
-        "<h1>Submissions that share code</h1><p class=prose>{}</p>",
-        html::text(PROSE)
-    );
-    if let Some(left_out) = left_out(found, usize::MAX) {
-        let _ = write!(page, "<p class=prose>{}</p>", html::text(&left_out));
-    }
-    page += "<table><tr><th>share<th>who<th>with<th>spans</tr>";
-    for (at, pair) in found.pairs.iter().enumerate() {
-        let _ = write!(
-            page,
-            "<tr><td>{}<td><a href=#p{at}>{}</a><td>{}<td>{}</tr>",
-            percent(pair.share),
-            html::text(&works[pair.left].name),
-            html::text(&works[pair.right].name),
-            pair.spans.len()
-        );
-    }
-    page += "</table>";
-    for (at, pair) in found.pairs.iter().enumerate() {
-        let (left, right) = (&works[pair.left], &works[pair.right]);
-        let _ = write!(
-            page,
-            "<h2 id=p{at}>{} and {}: {}</h2>",
-            html::text(&left.name),
-            html::text(&right.name),
-            percent(pair.share)
-        );
-        for span in pair.spans.iter().take(SPANS) {
-            side_by_side(&mut page, left, right, span);
-        }
-        if pair.spans.len() > SPANS {
-            let _ = write!(page, "<p>{} more spans are not shown.</p>", pair.spans.len() - SPANS);
-        }
-    }
-    page + "</main></html>\n"
+    super::page::render(&found.corpus, &lists(found))
 }
 
-fn side_by_side(page: &mut String, left: &Work, right: &Work, span: &Span) {
-    *page += "<div class=pair>";
-    for (work, at) in [(left, span.left), (right, span.right)] {
-        let (file, first, last) = at;
-        let _ = write!(page, "<div><h3>{}</h3><pre>", html::text(&place(work, at)));
-        for (number, line) in (1..).zip(work.sources[file].text.lines()) {
-            if (first..=last).contains(&number) {
-                let _ = writeln!(page, "<i>{number:>4}</i> {}", html::text(line));
-            }
-        }
-        *page += "</pre></div>";
+/// Returns the closest matches, without the pairs that a program has removed from the result.
+fn lists(found: &Similar) -> Vec<List> {
+    let ends = |pair: &Pair| (pair.left.min(pair.right), pair.left.max(pair.right));
+    let pairs: BTreeSet<_> = found.pairs.iter().map(ends).collect();
+    let mut lists = closest::lists(&Comparison::of_tokens(&found.corpus.works));
+    for list in &mut lists {
+        list.rows.retain(|row| pairs.contains(&ends(&row.pair)));
     }
-    *page += "</div>";
+    lists
 }
-
-const HEAD: &str = "<!doctype html><html lang=en><meta charset=utf-8><title>Similarity</title>
-<meta http-equiv=Content-Security-Policy content=\"default-src 'none'; style-src 'unsafe-inline'\">
-<style>
-:root { color-scheme: light dark }
-body { font: 16px/1.5 system-ui, sans-serif; margin: 0 } main { max-width: 80rem; margin: auto; padding: 1rem }
-.prose { max-width: 60rem } table { border-collapse: collapse } td, th { padding: .2rem 1rem .2rem 0; text-align: left }
-.pair { display: grid; grid-template-columns: 1fr 1fr; gap: 1rem; margin-bottom: 1rem }
-.pair h3 { font-size: .9rem; margin: 0 } pre { font-size: .8rem; overflow-x: auto; background: #8881; padding: .5rem; margin: 0 }
-pre i { opacity: .5; font-style: normal } h2 { border-top: 1px solid #8886; padding-top: 1rem }
-</style><main>";

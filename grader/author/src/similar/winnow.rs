@@ -7,7 +7,7 @@
 //! fingerprint. Common parts shorter than `RUN` are never found, because they may be a coincidence.
 
 use std::collections::BTreeSet;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{DefaultHasher, Hasher};
 
 use super::tokens::Token;
 
@@ -28,14 +28,21 @@ pub struct Print {
 
 /// Returns the hashes of all sequences of [`RUN`] tokens, in order.
 pub fn runs(tokens: &[Token]) -> Vec<u64> {
-    let hash = |run: &[Token]| {
+    // This is what `str::hash` writes for each token. One call for a whole sequence gives the same
+    // hash, several times faster.
+    let mut bytes = Vec::new();
+    let mut starts = vec![0];
+    for token in tokens {
+        bytes.extend_from_slice(token.text.as_bytes());
+        bytes.push(0xff);
+        starts.push(bytes.len());
+    }
+    let hash = |starts: &[usize]| {
         let mut hasher = DefaultHasher::new();
-        for token in run {
-            token.text.hash(&mut hasher);
-        }
+        hasher.write(&bytes[starts[0]..starts[RUN]]);
         hasher.finish()
     };
-    tokens.windows(RUN).map(hash).collect()
+    starts.windows(RUN + 1).map(hash).collect()
 }
 
 /// Returns the selected fingerprints, without those of the starter.

@@ -46,7 +46,7 @@ impl Paint {
     }
 
     /// Returns the columns that are left after an indent. A pipe has no limit.
-    pub(crate) fn room(self, indent: usize) -> usize {
+    pub fn room(self, indent: usize) -> usize {
         self.columns.map_or(usize::MAX, |columns| columns.saturating_sub(indent))
     }
 

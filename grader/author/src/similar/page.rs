@@ -1,0 +1,116 @@
+//! The page of a comparison: the lists, followed by the common lines of their first rows.
+
+use std::fmt::Write as _;
+
+use grader::grading::report::html;
+
+use super::closest::{List, Row};
+use super::corpus::{Corpus, Work};
+use super::report::{NO_ROW, PROSE, left_out, median, percent, place, title};
+
+/// The number of rows in each list whose code is shown.
+const MAX_ROWS_WITH_CODE: usize = 100;
+
+/// The number of spans per pair that the page shows.
+const SPANS: usize = 12;
+
+/// Renders the page.
+pub(crate) fn render(corpus: &Corpus, lists: &[List]) -> String {
+    let mut page = String::from(HEAD);
+    let _ = write!(
+        page,
+        "<h1>Submissions that share code</h1><p class=prose>{}</p>",
+        html::text(PROSE)
+    );
+    if let Some(left_out) = left_out(corpus, usize::MAX) {
+        let _ = write!(page, "<p class=prose>{}</p>", html::text(&left_out));
+    }
+    page += "<nav>";
+    for (number, list) in lists.iter().enumerate() {
+        let _ = write!(page, "<a href=#list{number}>{}</a> ", title(list));
+    }
+    page += "</nav>";
+    for (number, list) in lists.iter().enumerate() {
+        table(&mut page, &corpus.works, list, number);
+    }
+    for (number, list) in lists.iter().enumerate() {
+        for (at, row) in list.rows.iter().take(MAX_ROWS_WITH_CODE).enumerate() {
+            code(&mut page, &corpus.works, row, &anchor(number, at));
+        }
+    }
+    page + "</main></html>\n"
+}
+
+fn anchor(list: usize, row: usize) -> String {
+    format!("p{list}-{row}")
+}
+
+fn table(page: &mut String, works: &[Work], list: &List, number: usize) {
+    let _ = write!(page, "<h2 id=list{number}>{}</h2><p>{}</p>", title(list), median(list));
+    if list.rows.is_empty() {
+        let _ = write!(page, "<p>{NO_ROW}</p>");
+        return;
+    }
+    if list.rows.len() > MAX_ROWS_WITH_CODE {
+        let _ =
+            write!(page, "<p>The first {MAX_ROWS_WITH_CODE} rows have a link to their code.</p>");
+    }
+    *page += "<table><tr><th colspan=2>share<th class=number>lines<th>who<th>with</tr>";
+    for (at, Row { pair, lines }) in list.rows.iter().enumerate() {
+        let share = percent(pair.share);
+        let mut who = html::text(&works[pair.left].name);
+        if at < MAX_ROWS_WITH_CODE {
+            who = format!("<a href=#{}>{who}</a>", anchor(number, at));
+        }
+        let with = html::text(&works[pair.right].name);
+        let _ = write!(
+            page,
+            "<tr><td class=number>{share}<td><div class=bar><div style=width:{share}></div></div>\
+             <td class=number>{lines}<td>{who}<td>{with}</tr>"
+        );
+    }
+    *page += "</table>";
+}
+
+fn code(page: &mut String, works: &[Work], Row { pair, .. }: &Row, anchor: &str) {
+    let (left, right) = (&works[pair.left], &works[pair.right]);
+    let _ = write!(
+        page,
+        "<h2 id={anchor}>{} and {}: {}</h2>",
+        html::text(&left.name),
+        html::text(&right.name),
+        percent(pair.share)
+    );
+    for span in pair.spans.iter().take(SPANS) {
+        *page += "<div class=pair>";
+        column(page, left, span.left);
+        column(page, right, span.right);
+        *page += "</div>";
+    }
+    if pair.spans.len() > SPANS {
+        let _ = write!(page, "<p>{} more spans are not shown.</p>", pair.spans.len() - SPANS);
+    }
+}
+
+fn column(page: &mut String, work: &Work, at: (usize, usize, usize)) {
+    let (file, first, last) = at;
+    let _ = write!(page, "<div><h3>{}</h3><pre>", html::text(&place(work, at)));
+    for (number, line) in (first..=last).zip(work.sources[file].text.lines().skip(first - 1)) {
+        let _ = writeln!(page, "<i>{number:>4}</i> {}", html::text(line));
+    }
+    *page += "</pre></div>";
+}
+
+const HEAD: &str = "<!doctype html><html lang=en><meta charset=utf-8><title>Similarity</title>
+<meta http-equiv=Content-Security-Policy content=\"default-src 'none'; style-src 'unsafe-inline'\">
+<style>
+:root { color-scheme: light dark }
+body { font: 16px/1.5 system-ui, sans-serif; margin: 0 } main { max-width: 80rem; margin: auto; padding: 1rem }
+.prose { max-width: 60rem } table { border-collapse: collapse } td, th { padding: .2rem 1rem .2rem 0; text-align: left }
+nav a { margin-right: 1rem } .number { text-align: right }
+.bar { width: 12rem; background: #8883 } .bar div { height: .8rem; background: #4a7fc1 }
+.pair { display: grid; grid-template-columns: 1fr 1fr; gap: 1rem; margin-bottom: 1rem; overflow-wrap: anywhere }
+.pair h3 { font-size: .9rem; margin: 0 } pre { font-size: .75rem; background: #8881; padding: .5rem; margin: 0 }
+pre { white-space: pre-wrap; text-indent: 13ch hanging each-line }
+pre i { opacity: .5; font-style: normal } h2 { border-top: 1px solid #8886; padding-top: 1rem }
+</style><main>";
