@@ -80,7 +80,7 @@ impl History {
     /// that no longer fits. Each reason says what has changed, and how to end the review.
     pub fn check(&mut self, row: &Row<'_>, now: Situation, cell: Cell) -> Vec<String> {
         self.follow(row, &now);
-        let lower_score = self.follow_scores(row, &now);
+        let lower_score = self.follow_scores(row, &now, cell);
         let then = self.settled.as_ref().unwrap_or(&now);
         let reasons = [
             outdated_override(row, then, &now, cell),
@@ -112,18 +112,25 @@ impl History {
 
     /// Notes the work that has a score now. Returns the reason for a review instead, if that is
     /// other work with a lower score.
-    fn follow_scores(&mut self, row: &Row<'_>, now: &Situation) -> Option<String> {
+    fn follow_scores(&mut self, row: &Row<'_>, now: &Situation, cell: Cell) -> Option<String> {
         let number = now.number?;
         // A decision that has not seen this work gets a review of its own.
         if row.decision.is_none()
             && let Some(last) = self.scored.as_ref().filter(|last| !last.work.is_same(&now.work))
             && let Some(higher) = last.number.filter(|last| *last > number)
         {
+            // The days come from the roster, which still describes the newer upload.
+            let warning = if cell.counts_days && row.late_days > Some(0.0) {
+                ". The newer work is late, and its late days may also apply to work that is put \
+                 back; to keep the earlier score, give it as a score by hand with --override"
+            } else {
+                ""
+            };
             return (!row.is_excused).then(|| {
                 format!(
                     "other work has a lower score: {}, with {number:.2}, replaces {}, with \
                      {higher:.2}; put the replaced work into the download again, or accept the \
-                     lower score with --override",
+                     lower score with --override{warning}",
                     now.work.upload, last.work.upload
                 )
             });
