@@ -7,7 +7,7 @@
 //! same file is passed again, or if the whole table or column is empty.
 //!
 //! Added points also lose their meaning when the column gets another maximum. But if it rises while
-//! the tests keep their points, it only makes room for the added ones.
+//! the tests keep their points, and the added ones did not fit, it only makes room for them.
 
 use std::collections::BTreeMap;
 
@@ -15,6 +15,7 @@ use grader::model::given::some;
 
 use super::manual::{Directory, Kind};
 use super::plan::{Plan, Row};
+use super::publish::added;
 use super::typed::{Typed, TypedRow};
 
 /// The place in which something was typed.
@@ -40,7 +41,8 @@ impl<'a> Plan<'a> {
                 lost.entry(place).or_default().push(format!("{what} for {}", now.entry.id));
             }
         }
-        self.stops.extend(lost.iter().map(|(place, what)| describe(place, &some(what))));
+        let out_of = self.book.rules.out_of;
+        self.stops.extend(lost.iter().map(|(place, what)| describe(place, &some(what), out_of)));
         self.stops.extend(self.lost_lateness(earlier));
         self.stops.extend(self.book.edited_files());
     }
@@ -84,7 +86,9 @@ impl<'a> Plan<'a> {
             Some(new) if old.kind == Kind::Addition && new.points == old.row.points => {
                 let (then, now) =
                     before.maximum.zip(self.maximum()).filter(|(then, now)| then != now)?;
-                let only_makes_room = now > then && before.out_of == self.out_of();
+                let only_makes_room = now > then
+                    && before.out_of == self.out_of()
+                    && self.highest_total() > then + 1e-9;
                 if only_makes_room {
                     return None;
                 }
@@ -93,6 +97,11 @@ impl<'a> Plan<'a> {
             _ => return None,
         };
         Some((place, old.row.text()))
+    }
+
+    /// Returns the tests' full points plus the highest sum of a student's added points.
+    fn highest_total(&self) -> f64 {
+        self.worth * self.factor() + self.rows.values().map(added).fold(f64::MIN, f64::max)
     }
 
     /// Finds late days that the platform has reported, and that another kind of export lacks.
@@ -111,7 +120,8 @@ impl<'a> Plan<'a> {
     }
 }
 
-fn describe(place: &Place, lost: &str) -> String {
+/// Returns the message of a stop. `out_of` is the value of the option `--out-of`.
+fn describe(place: &Place, lost: &str, out_of: Option<f64>) -> String {
     match place {
         Place::Column(title) => format!(
             "the roster lacks the `{title}` that the earlier one had: {lost}; copy that column into the new export. To drop days, type 0, or leave the whole column empty"
@@ -120,11 +130,18 @@ fn describe(place: &Place, lost: &str) -> String {
             "the roster lacks the column `group` that the earlier one had: {lost}; copy that \
              column into the new export. To drop the groups, leave the column empty"
         ),
-        Place::Scale(table, [then, now]) => format!(
-            "the column's maximum is now {now}, but rows of {table} were written for {then}: \
-             {lost}; convert their points, or edit their reason if the points still hold. Then \
-             pass the table to --add"
-        ),
+        Place::Scale(table, [then, now]) => {
+            let option = out_of.map_or_else(String::new, |points| {
+                format!(
+                    ". Also convert --out-of, which is {points}, unless it fits the new maximum"
+                )
+            });
+            format!(
+                "the column's maximum is now {now}, but rows of {table} were written for {then}: \
+                 {lost}; convert their points, or edit their reason if the points still hold. Then \
+                 pass the table to --add{option}"
+            )
+        }
         Place::Table(kind, table) => {
             let next = match kind {
                 Kind::Override => "copy those rows into the table for --override",

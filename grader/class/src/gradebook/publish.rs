@@ -344,7 +344,7 @@ fn apply_word(
 }
 
 /// Returns the sum of a student's added points, in the column's points.
-fn added(row: &Row<'_>) -> f64 {
+pub(super) fn added(row: &Row<'_>) -> f64 {
     row.added.iter().map(|added| added.points).sum()
 }
 

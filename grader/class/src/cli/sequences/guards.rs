@@ -305,7 +305,7 @@ fn a_zero_does_not_hide_late_work_behind_a_stale_record() {
 }
 
 #[test]
-fn a_higher_maximum_stops_added_points_only_if_the_tests_get_another_scale() {
+fn a_higher_maximum_passes_only_if_the_added_points_need_the_room() {
     let program = Program::new();
     let export = |most: u32| {
         format!("Student,ID,SIS Login ID,P (7)\nPoints Possible,,,{most}\n,11,ada,\n,12,bo,\n")
@@ -313,5 +313,21 @@ fn a_higher_maximum_stops_added_points_only_if_the_tests_get_another_scale() {
     let folder = Folder::new(&program).with_table("talk.csv", "ada,18,Talk\nbo,15,Talk\n");
     let cramped = folder.with("export.csv", export(80)).gives("--add ./talk.csv", ["", ""]);
     let raised = cramped.with("export.csv", export(100)).gives("", ["98.00", "95.00"]);
-    raised.with("export.csv", export(200)).stops("--out-of 160", "maximum is now 200");
+    cramped.with("export.csv", export(200)).stops("--out-of 160", "maximum is now 200");
+
+    // These points fitted, so the doubled column is another scale.
+    let doubled = raised.with("export.csv", export(200));
+    doubled.stops("", "Also convert --out-of, which is 80,");
+    doubled.stops("--out-of 160", "maximum is now 200");
+    let converted = doubled.with_table("talk.csv", "ada,36,Talk\nbo,30,Talk\n");
+    converted.gives("--out-of 160 --add ./talk.csv", ["196.00", "190.00"]);
+
+    // One student's sum decides, with the tables of this run. A sum that just fits needs no room.
+    let with_quiz = |points: u32| {
+        let rows = format!("ada,0,Quiz\nbo,{points},Quiz\n");
+        raised.with("export.csv", export(110)).with_table("quiz.csv", &rows)
+    };
+    let both = "--add ./talk.csv --add ./quiz.csv";
+    with_quiz(5).stops(both, "maximum is now 110");
+    with_quiz(6).gives(both, ["98.00", "101.00"]);
 }

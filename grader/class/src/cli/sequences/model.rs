@@ -108,8 +108,8 @@ impl Model {
                 }
                 let is_old_penalty =
                     matches!(row.points, Points::Penalty(_)) && present.get(&student) == Some(row);
-                // The tests keep their points, so a higher maximum only makes room.
-                if is_old_penalty && memory.maximum > facts.class.maximum {
+                // A penalty needs no room, so a higher maximum is another scale, too.
+                if is_old_penalty && memory.maximum != facts.class.maximum {
                     causes.push(format!("maximum is now {}", facts.class.maximum));
                 }
             }
