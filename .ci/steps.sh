@@ -100,7 +100,10 @@ lint.workflows() {
     local parts="${first_tier[*]} ${further[*]}" part
     grep -qF "part: [${parts// /, }]" .github/workflows/ci.yml || fail "ci.yml must run these parts: $parts"
     for part in $parts; do grep -q "^| \`$part\` |" CONTRIBUTING.md || fail "CONTRIBUTING.md lacks the part $part"; done
-    if grep -L "RUSTUP_TOOLCHAIN: \"$RUST\"" .github/workflows/*.yml | grep .; then fail "these must name Rust $RUST"; fi
+    local hosted=(.github/workflows/*.yml grader/class/manifests/{actions.yml,Dockerfile,gradescope/setup.sh})
+    if grep -LxE " *RUSTUP_TOOLCHAIN: \"$RUST\"|FROM rust:$RUST|RUST=$RUST" "${hosted[@]}" | grep .; then
+        fail "these must name Rust $RUST"
+    fi
     from_conda_forge shellcheck "$SHELLCHECK"
     from_conda_forge actionlint "$ACTIONLINT"
     actionlint .github/workflows/*.yml grader/class/manifests/{actions,classroom}.yml

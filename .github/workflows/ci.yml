@@ -27,7 +27,7 @@ jobs:
       - uses: Swatinem/rust-cache@v2
         with:
           key: ${{ matrix.part }}
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: ~/.cache/tinykv-*
           key: tools-${{ matrix.part }}-${{ hashFiles('.ci/run', '.ci/platforms') }}

@@ -6,7 +6,8 @@
 # It contains the solutions, so push it only to a private registry.
 
 # This image keeps Rust and cargo's home below /usr/local, where the sandbox's user can read them.
-FROM rust:1
+# Name the semester's version of Rust here; see docs/src/semester.md.
+FROM rust:1.95
 COPY . /course
 WORKDIR /course
 # The containers have no network, so fetch the dependencies and build the grader now.

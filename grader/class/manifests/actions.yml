@@ -2,6 +2,8 @@
 # the assignment's folder of docs/src/semester.md at its top, such as `assignment-1/` with
 # `download/`, `secret.txt` and `export.csv`. Copy this file to .github/workflows/class.yml there.
 # Never run it in a repository that students can read or push to.
+# Disable the course's own workflows there: delete the other files in .github/workflows before the
+# first push. Otherwise each push of submissions starts all their jobs, for which you pay.
 name: class
 on:
   workflow_dispatch:
@@ -14,6 +16,9 @@ on:
         required: true
 permissions:
   contents: read
+env:
+  # Name the semester's version of Rust here; see docs/src/semester.md.
+  RUSTUP_TOOLCHAIN: "1.95"
 jobs:
   shard:
     runs-on: ubuntu-24.04
@@ -23,6 +28,7 @@ jobs:
         shard: [1, 2, 3, 4]
     steps:
       - uses: actions/checkout@v7
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: sudo apt-get update -q && sudo apt-get install -y -q bubblewrap
       # Ubuntu 24.04 forbids user namespaces for unknown programs. This machine runs only one job,
       # so it is safe to allow them.
@@ -48,6 +54,7 @@ jobs:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v7
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - uses: actions/download-artifact@v8
         with:
           path: report

@@ -1,7 +1,7 @@
-# GitHub Classroom was retired in August 2026, so this workflow no longer reports points to it.
-# It is an ordinary workflow for the student's own repository, which contains the starter. Copy it
-# to .github/workflows/classroom.yml in the template repository. Students can edit it, so its points
-# are only feedback. For the real grade, clone the repositories and run `cargo grade class`.
+# Runs the tests in a student's own repository, which contains the starter. It reports no points to
+# any platform. Copy it to .github/workflows/classroom.yml in the template repository. Students can
+# edit it, so its points are only feedback. For the real grade, clone the repositories and run
+# `cargo grade class`.
 name: Tests
 on: [push, workflow_dispatch]
 permissions:

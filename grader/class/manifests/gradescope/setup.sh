@@ -2,10 +2,13 @@
 # Gradescope runs this once, as root, when it builds the image. The archive with the course is next
 # to this script.
 set -euo pipefail
+# Name the semester's version of Rust here; see docs/src/semester.md.
+RUST=1.95
 apt-get update -q
 apt-get install -y -q --no-install-recommends build-essential ca-certificates curl
 export RUSTUP_HOME=/opt/rustup CARGO_HOME=/opt/cargo
-curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal --no-modify-path
+curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs |
+    sh -s -- -y --default-toolchain "$RUST" --profile minimal --no-modify-path
 export PATH="$CARGO_HOME/bin:$PATH"
 mkdir -p /opt/course /opt/work
 tar -xzf /autograder/source/course.tar.gz -C /opt/course
