@@ -130,6 +130,9 @@ impl<S: Storage> TxnApi<S> {
     /// context whose `term` is the reader's. Without changes, there is no write. The reader and the
     /// write both use the region, epoch and peer of `context`.
     ///
+    /// An [`MvccReader`] is not `Send`, so it must not live across an `.await`: make it inside the
+    /// call of `decide`, or in a block that ends before the write.
+    ///
     /// # What TiKV adds (write now, also graded)
     /// A successful write wakes the requests that wait for the changed locks, and removes the
     /// memory locks of these keys. A failed write does neither.
