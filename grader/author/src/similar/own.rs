@@ -12,7 +12,8 @@
 //! a part                        [-------------------]
 //! ```
 //!
-//! A [`Part`] has the tokens that may be own. At most `WINDOW - 1` given ones remain at each end.
+//! A [`Part`] has the tokens that may be own. At most `WINDOW - 1` given ones remain at each end,
+//! or a few more at the ends of a file.
 //!
 //! Even those few tokens can reach across a long contract, into the next function. And a signature
 //! between two holes is too short to have a given fingerprint. So a part begins and ends in the body
