@@ -1,4 +1,7 @@
-//! A cluster of three stores whose leaders and copies move only when the test says so.
+//! A cluster of three stores whose scheduler moves leaders and copies only when the test says so.
+//!
+//! A store that gets no processor for an election timeout still loses its leaders. So a test never
+//! remembers a leader, and sends its own requests through [`StillCluster::ask_leader`].
 
 use std::io::Write as _;
 use std::process::Output;
@@ -9,6 +12,7 @@ use interop::cluster::Cluster;
 use interop::pd::{self, Leader, Pd};
 use interop::wait::until;
 use multiraft::raftstore::keys::encode;
+use proto::errorpb;
 use proto::kvrpcpb::{Context, GetRequest};
 use proto::tikvpb::tikv_client::TikvClient;
 use tempfile::NamedTempFile;
@@ -66,8 +70,24 @@ impl StillCluster {
         RawClient::new_with_config(vec![self.pd_addr()], config).await.unwrap()
     }
 
+    /// Sends a request to the leader of a key's region, and repeats it after a region error, as a
+    /// client does. `send` returns the response's region error, and the result for the caller.
+    pub(super) async fn ask_leader<T>(
+        &self,
+        key: &str,
+        send: impl AsyncFn(Leader) -> (Option<errorpb::Error>, T),
+    ) -> T {
+        until("a response without a region error", async || {
+            let (region_error, result) = send(self.leader(key).await).await;
+            let Some(error) = region_error else { return Some(result) };
+            println!("repeating a request for {key}: {}", error.message);
+            None
+        })
+        .await
+    }
+
     /// Connects to the leader of a key's region, and waits until it serves reads.
-    pub(super) async fn leader(&self, key: &str) -> Leader {
+    async fn leader(&self, key: &str) -> Leader {
         until("a leader that serves", async || {
             let (address, context) = self.pd.leader(&encode(key.as_bytes())).await?;
             let mut store = TikvClient::new(pd::connect(&address).await);
@@ -183,4 +203,19 @@ impl StillCluster {
     fn ctl(&self, words: &[&str]) -> Output {
         block_in_place(|| binary::ctl(self.pd_addr(), self.processes.scheduler_pages(), words))
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "checks a helper of the slow tests; see .ci/run clients"]
+async fn a_request_of_a_test_follows_a_change_of_leader() {
+    let cluster = StillCluster::start().await;
+    cluster.lead("k", 0).await;
+    let get = async |(mut store, context): Leader| {
+        // In the first attempt, the leader moves after it was looked up.
+        cluster.lead("k", 1).await;
+        let request = GetRequest { context: Some(context), key: "k".into(), ..Default::default() };
+        let answer = store.kv_get(request).await.unwrap().into_inner();
+        (answer.region_error, answer.not_found)
+    };
+    assert!(cluster.ask_leader("k", get).await, "the new leader reports that the key is absent");
 }

@@ -10,6 +10,7 @@ mod ends;
 use std::process::Command;
 
 use futures_util::future::join_all;
+use interop::pd::Leader;
 use proto::kvrpcpb::{CommitRequest, Mutation, PrewriteRequest};
 use tikv_client::{TimestampExt as _, TransactionClient};
 
@@ -230,28 +231,34 @@ impl Scene {
     /// Writes two keys of one region, but leaves an expired lock on the second one.
     async fn die_after_the_primary(&self, primary: &str, secondary: &str, value: &str) {
         let now = async || self.oracle.current_timestamp().await.unwrap().version();
-        let (mut store, context) = self.cluster.leader(primary).await;
         let put = |key: &str| Mutation {
             key: key.to_owned().into(),
             value: value.to_owned().into(),
             ..Default::default()
         };
         let start_version = now().await;
-        let prewrite = PrewriteRequest {
-            context: Some(context.clone()),
-            mutations: vec![put(primary), put(secondary)],
-            primary_lock: primary.to_owned().into(),
-            start_version,
-            lock_ttl: 1,
-            txn_size: 2,
-            ..Default::default()
+        let prewrite = async |(mut store, context): Leader| {
+            let request = PrewriteRequest {
+                context: Some(context),
+                mutations: vec![put(primary), put(secondary)],
+                primary_lock: primary.to_owned().into(),
+                start_version,
+                lock_ttl: 1,
+                txn_size: 2,
+                ..Default::default()
+            };
+            let locked = store.kv_prewrite(request).await.unwrap().into_inner();
+            (locked.region_error, locked.errors)
         };
-        let locked = store.kv_prewrite(prewrite).await.unwrap().into_inner();
-        assert_eq!((locked.region_error, locked.errors), (None, Vec::new()));
-        let (context, keys) = (Some(context), vec![primary.to_owned().into()]);
-        let commit = CommitRequest { context, keys, start_version, commit_version: now().await };
-        let committed = store.kv_commit(commit).await.unwrap().into_inner();
-        assert_eq!((committed.region_error, committed.error), (None, None));
+        assert_eq!(self.cluster.ask_leader(primary, prewrite).await, []);
+        let commit_version = now().await;
+        let commit = async |(mut store, context): Leader| {
+            let (context, keys) = (Some(context), vec![primary.to_owned().into()]);
+            let request = CommitRequest { context, keys, start_version, commit_version };
+            let committed = store.kv_commit(request).await.unwrap().into_inner();
+            (committed.region_error, committed.error)
+        };
+        assert_eq!(self.cluster.ask_leader(primary, commit).await, None);
     }
 }
 

@@ -16,7 +16,6 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt as _, stream};
-use interop::pd::Leader;
 use tikv_client::{
     CheckLevel, Timestamp, TimestampExt as _, Transaction, TransactionClient, TransactionOptions,
 };
@@ -72,8 +71,7 @@ struct Lock {
 
 struct World {
     client: TransactionClient,
-    /// The leader of the region that has each program's K.
-    middle: Leader,
+    cluster: StillCluster,
 }
 
 impl World {
@@ -185,7 +183,7 @@ async fn each_short_program_of_the_rust_client_gives_what_a_map_gives() {
     for (store, key) in ["a", "m", "z"].into_iter().enumerate() {
         cluster.lead(key, store).await;
     }
-    let world = World { client: cluster.client().await, middle: cluster.leader("m").await };
+    let world = World { client: cluster.client().await, cluster };
 
     let mut runs = Vec::new();
     for family in [families::commits(), families::reads(), families::endings()] {

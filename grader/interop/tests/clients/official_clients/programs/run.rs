@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
 
 use futures_util::FutureExt as _;
+use interop::pd::Leader;
 use proto::kvrpcpb::PessimisticRollbackRequest;
 use tikv_client::{Error, KvPair, TimestampExt as _, Transaction};
 
@@ -222,15 +223,17 @@ impl Run {
         let key = self.key('k');
         if self.program.locking == Locking::Pessimistic {
             // Other clients remove an expired lock with this call.
-            let (mut store, context) = world.middle.clone();
-            let release = PessimisticRollbackRequest {
-                context: Some(context),
-                start_version: txn.start_timestamp().version(),
-                for_update_ts: u64::MAX,
-                keys: vec![key.clone().into()],
+            let release = async |(mut store, context): Leader| {
+                let request = PessimisticRollbackRequest {
+                    context: Some(context),
+                    start_version: txn.start_timestamp().version(),
+                    for_update_ts: u64::MAX,
+                    keys: vec![key.clone().into()],
+                };
+                let answer = store.kv_pessimistic_rollback(request).await.unwrap().into_inner();
+                (answer.region_error, answer.errors)
             };
-            let answer = store.kv_pessimistic_rollback(release).await.unwrap().into_inner();
-            assert_eq!((answer.region_error, answer.errors), (None, Vec::new()));
+            assert_eq!(world.cluster.ask_leader(&key, release).await, []);
         }
         let mut rival = world.client.begin_with_options(optimistic()).await?;
         rival.put(key.clone(), "rival").await?;
