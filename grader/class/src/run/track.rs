@@ -307,7 +307,7 @@ fn hash_of_private_tests(reference: &Workspace) -> Result<String> {
 /// is graded.
 fn own_copy(place: &Path) -> Result<PathBuf> {
     use std::os::unix::fs::PermissionsExt;
-    let me = std::env::current_exe().context("the grader cannot find its own program")?;
+    let me = grader::grading::limits::helper()?;
     let helper = place.join("helper");
     let _ = fs::remove_file(&helper);
     fs::copy(&me, &helper).context("the grader cannot copy its own program")?;

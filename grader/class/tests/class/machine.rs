@@ -95,6 +95,26 @@ fn correct_work_gets_all_points_or_a_review() {
     assert_eq!((build.points, own.points), (10.0, 19.0));
 }
 
+/// A build in a second terminal replaces the file of the running program.
+#[test]
+#[cfg(target_os = "linux")]
+fn a_class_is_graded_after_its_program_was_replaced() {
+    let class = Class::new();
+    class.hand_in("ann", &class.with_get("// mine"));
+    let usual = class.command(&["../in", "--out", "../out", "--no-sandbox"]);
+    // The program starts from an open file, so the replacement is certain to come first.
+    let start_replaced = r#"
+        cp "$0" ../program
+        exec 3<../program
+        rm ../program
+        echo 'another build' >../program
+        exec /proc/self/fd/3 "$@""#;
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-ec", start_replaced]).arg(usual.get_program()).args(usual.get_args());
+    shell.envs(usual.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    Ran::of(shell.current_dir(class.path("course"))).ends(0).says("ann  10.00 of 10");
+}
+
 #[test]
 fn a_reference_without_a_verdict_names_the_remedy() {
     let Some(_alone) = can_make_rooms() else { return };
