@@ -38,10 +38,27 @@ impl<S: Storage> Raft<S> {
     ///
     /// # Errors
     /// The storage failed.
+    ///
+    /// # Panics
+    /// `maybe_send_append` keeps returning true. Its messages would otherwise fill the memory.
     pub fn send_appends(&mut self) -> Result<()> {
-        if self.role == Role::Leader {
-            for i in 0..self.peers.len() {
-                while self.maybe_send_append(self.peers[i])? {}
+        if self.role != Role::Leader {
+            return Ok(());
+        }
+        let entry_count = self.log.last_index() + 1 - self.log.first_index()?;
+        for i in 0..self.peers.len() {
+            let to = self.peers[i];
+            let mut sent_count = 0;
+            while self.maybe_send_append(to)? {
+                sent_count += 1;
+                // A member needs at most one message for each entry, and one without entries.
+                assert!(
+                    sent_count < entry_count + 2,
+                    "`maybe_send_append`, or the `send_snapshot` behind it, keeps returning true \
+                     for n{to}. The loop ends when you return false, as you must unless the member \
+                     `wants_append`. So return true only for a message that you have recorded with \
+                     `sent` or `become_snapshot`"
+                );
             }
         }
         Ok(())

@@ -75,9 +75,9 @@ fn catches_up(node: &mut Node, peers: &mut ScriptedPeers, last: u64, why: &str) 
 ///
 /// It cannot send an append, because it no longer knows the term of the entry before it.
 ///
-/// Hint: before you build an append, check that you still have its entries and the term of its
-/// base. If not, ask the storage for a snapshot. `maybe_send_append` (stage 2AB) must call
-/// `send_snapshot` then.
+/// Hint: `send_snapshot` returns true only if it has sent a snapshot and called `become_snapshot`.
+/// If it is never called, see `maybe_send_append` (stage 2AB), which must call it when the log lacks
+/// the entries or the term of their base.
 fn a_leader_sends_a_snapshot_when_the_entries_are_gone(run: &mut World) -> Outcome {
     let lab = Lab::new(run);
     let (mut node, mut peers) = leader(&lab)?;
