@@ -51,7 +51,7 @@ mod watch;
 
 pub use cluster::{start_store, start_store_with_options};
 pub use leaderships::timestamp;
-pub use playground::{Pages, Playground, PlaygroundConfig, Slot, State, unknown_store};
+pub use playground::{LostStore, Pages, Playground, PlaygroundConfig, Slot, State, unknown_store};
 pub use service::TxnService;
 pub use solo::{Config, Solo};
 pub use stages::Part;

@@ -1,5 +1,10 @@
 //! A whole cluster in one process, to try things out. You can also kill its stores and cut its
 //! links.
+//!
+//! A store whose folder is lost or corrupt stays down, as it would on a machine of its own, and the
+//! others go on. [`folders`] finds out which store that is. Any other failure ends the playground.
+
+mod folders;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,23 +13,31 @@ use std::time::Duration;
 use axum::Router;
 use futures_util::future::{BoxFuture, join_all, select_all};
 use multiraft::process::AnyError;
-use multiraft::raftstore::server::{self as store, Links, Pd, PdError, Settings, StoreServer};
+use multiraft::raftstore::server::{
+    self as store, CorruptStore, Links, Pd, PdError, Settings, StoreServer,
+};
 use multiraft::scheduler::Config as Schedule;
 use multiraft::scheduler::server::{
     Driver, LocalGroup, Options, Scheduler, Settings as SchedulerSettings,
 };
-use proto::pdpb::ErrorType;
+use proto::metapb::{Cluster, Store};
+use proto::pdpb::{ErrorType, GetAllStoresRequest, PutClusterConfigRequest};
 use standalone::server::Security;
 use standalone::server::net::through_loopback;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Watch, start_store_with_options};
+pub use folders::LostStore;
+use folders::Usage;
 
 /// The maximum time for which the files of a stopped store stay in use.
 const FILE_RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The maximum time that an order waits for the scheduler to have a leader.
 const PD_LEADER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The pause before a call to the scheduler is repeated.
+const PD_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The maximum number of stores in a playground.
 const MAX_STORES: usize = 9;
@@ -49,7 +62,7 @@ pub struct PlaygroundConfig {
 
 impl PlaygroundConfig {
     fn folder(&self, n: usize) -> PathBuf {
-        self.data.join(format!("store-{}", n + 1))
+        folders::path(&self.data, n)
     }
 
     /// Returns the address of a store. Added stores use the host of the first one, and a free port.
@@ -75,7 +88,7 @@ pub struct Pages {
 pub enum State {
     /// The store runs.
     Runs,
-    /// The store was shut down cleanly.
+    /// The store was shut down cleanly, or its folder is lost.
     Stopped,
     /// The store was killed.
     Killed,
@@ -103,17 +116,20 @@ pub struct Playground {
     store_pages: fn(Watch) -> Router,
     status_addrs: Vec<String>,
     places: Vec<Place>,
-    /// The number of folders in use, with those of removed stores.
+    /// The number of used folders, with those of lost and removed stores.
     folder_count: usize,
+    /// The losses that the caller has not taken yet.
+    losses: Vec<LostStore>,
 }
 
 impl Playground {
     /// Starts the scheduler and all stores. Clients can connect as soon as this returns. A new
-    /// cluster begins with one copy of its data and adds the others within a few seconds.
+    /// cluster begins with one copy of its data and adds the others within a few seconds. A store
+    /// with a lost or corrupt folder stays down; see [`Playground::take_losses`].
     ///
     /// # Errors
-    /// The errors of [`Scheduler::start`] and [`StoreServer::start`]. Everything that was already
-    /// started is shut down.
+    /// All stores are lost, or another error of [`Scheduler::start`] or [`StoreServer::start`].
+    /// Everything that was already started is shut down.
     pub async fn start(config: PlaygroundConfig, pages: Pages) -> Result<Playground, AnyError> {
         Self::start_with_status_addrs(config, pages, Vec::new()).await
     }
@@ -143,12 +159,7 @@ impl Playground {
     ) -> Result<Playground, AnyError> {
         super::Part::Cluster.require()?;
         // The stores of an earlier run start, too, and keep their copies.
-        let mut count = config.addrs.len();
-        while config.folder(count).exists() {
-            count += 1;
-        }
-        // The number of replicas is odd.
-        let max_replicas = count.min(3).saturating_sub(1) / 2 * 2 + 1;
+        let max_replicas = replicas(config.addrs.len().max(folders::highest_number(&config.data)));
         let settings = SchedulerSettings {
             addr: config.pd_addr.clone(),
             status_addr: config.status_addr.clone(),
@@ -159,56 +170,124 @@ impl Playground {
         };
         let schedulers = start_schedulers(settings, options, Box::new(scheduler_pages)).await;
         let schedulers = schedulers.map_err(|error| rename_flag(error, "--addr", "--pd-addr"))?;
-        let places = Vec::new();
-        let mut playground =
-            Playground { config, schedulers, store_pages, status_addrs, places, folder_count: 0 };
-        if let Err(error) = playground.open_all(count).await {
+        let mut playground = Playground {
+            config,
+            schedulers,
+            store_pages,
+            status_addrs,
+            places: Vec::new(),
+            folder_count: 0,
+            losses: Vec::new(),
+        };
+        if let Err(error) = playground.open_all(max_replicas).await {
             playground.shutdown().await;
             return Err(error);
         }
         Ok(playground)
     }
 
-    async fn open_all(&mut self, count: usize) -> Result<(), AnyError> {
-        if !(0..count).any(|n| self.config.folder(n).exists()) {
-            let pd = Pd::connect(&self.schedulers.addrs()).await?;
-            for n in 0..count {
+    /// Starts the stores of the used folders, and then the new ones. The scheduler has started with
+    /// `max_replicas`.
+    async fn open_all(&mut self, max_replicas: usize) -> Result<(), AnyError> {
+        let (pd, listed) = self.listed_stores().await?;
+        let used = folders::used(&self.config.data, &listed);
+        self.folder_count = used.len().max(self.config.addrs.len());
+        // Only the scheduler knows of lost folders after the highest one. Without their stores, it
+        // might give up all copies but one.
+        if replicas(self.folder_count) > max_replicas {
+            set_replicas(&pd, replicas(self.folder_count)).await?;
+        }
+        if used.is_empty() {
+            for n in 0..self.folder_count {
                 store::reserve_id(&self.config.folder(n), &pd).await?;
             }
         }
-        let is_removed = |error: &PdError| error.is(ErrorType::StoreTombstone);
-        for n in 1..=count {
-            match self.open().await {
-                Ok(_) => {}
-                Err(error) if error.downcast_ref().is_some_and(is_removed) => {
-                    self.folder_count += 1;
-                }
-                Err(error) => return Err(format!("the folder store-{n}: {error}").into()),
+        // A restarted scheduler gives new stores their ids only after the old ones have reported.
+        let mut new = Vec::new();
+        for n in 0..self.folder_count {
+            match used.get(n) {
+                Some(&Usage::Listed(id)) => self.open_at_start(n, Some(id)).await?,
+                Some(Usage::Unlisted) => self.open_at_start(n, None).await?,
+                Some(Usage::Begun) | None => new.push(n),
+                Some(Usage::Retired) => {}
             }
+        }
+        if self.stores().next().is_none() && !self.losses.is_empty() {
+            let causes: Vec<String> = self.losses.iter().map(LostStore::to_string).collect();
+            let next = "Restore a copy of the whole data directory, or give --data an empty one";
+            return Err(format!("all stores are lost: {}. {next}", causes.join("; ")).into());
+        }
+        for n in new {
+            self.open_at_start(n, None).await?;
         }
         Ok(())
     }
 
-    /// Starts the next store and returns its id.
-    async fn open(&mut self) -> Result<u64, AnyError> {
-        let status_addr = self.status_addrs.get(self.folder_count);
-        let settings = Settings {
-            status_addr: status_addr.map_or("127.0.0.1:0", String::as_str).into(),
+    /// Waits for the scheduler's leader, and returns its stores, with the tombstones.
+    async fn listed_stores(&self) -> Result<(Pd, Vec<Store>), AnyError> {
+        let pd = Pd::connect(&self.schedulers.addrs()).await.map_err(|_| {
+            "the scheduler gets no leader. If it had several members, it needs the folders of a \
+             majority, and the same --pd-addr: restore them, or give --data an empty directory"
+        })?;
+        loop {
+            let request = GetAllStoresRequest { header: Some(pd.header()), ..Default::default() };
+            match pd.call(async |client| client.get_all_stores(request).await).await {
+                Ok(answer) => return Ok((pd, answer.stores)),
+                Err(error) if error.is(ErrorType::NotBootstrapped) => return Ok((pd, Vec::new())),
+                // The leader has changed.
+                Err(PdError::Failed(_)) => sleep(PD_RETRY_INTERVAL).await,
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+
+    /// Works like [`Playground::open`], but a lost or removed store is not an error.
+    async fn open_at_start(&mut self, n: usize, id: Option<u64>) -> Result<(), AnyError> {
+        let Err(error) = self.open(n, id).await else { return Ok(()) };
+        if let Some(lost) = error.downcast_ref::<LostStore>() {
+            let slot = Slot { id: lost.id, state: State::Stopped };
+            self.places.push(Place { slot, settings: self.settings(n), server: None });
+            self.losses.push(lost.clone());
+            return Ok(());
+        }
+        // A removal may have ended since the scheduler has listed its stores.
+        if error.downcast_ref().is_some_and(|error: &PdError| error.is(ErrorType::StoreTombstone)) {
+            return Ok(());
+        }
+        Err(format!("the folder store-{}: {error}", n + 1).into())
+    }
+
+    fn settings(&self, n: usize) -> Settings {
+        Settings {
+            status_addr: self.status_addrs.get(n).map_or("127.0.0.1:0", String::as_str).into(),
             scheduler: self.schedulers.addrs(),
-            addr: self.config.addr(self.folder_count),
+            addr: self.config.addr(n),
             cache_bytes: self.config.cache_bytes,
             links: self.config.links.clone(),
-            ..Settings::new(self.config.folder(self.folder_count))
+            ..Settings::new(self.config.folder(n))
+        }
+    }
+
+    /// Starts the store of folder `n` and returns its id. `id` is given if the scheduler lists it.
+    async fn open(&mut self, n: usize, id: Option<u64>) -> Result<u64, AnyError> {
+        let settings = self.settings(n);
+        let server = match id {
+            Some(id) => restart_store(id, &settings, self.store_pages).await,
+            None => start_store(&settings, self.store_pages).await,
         };
-        let server = start_store(&settings, self.store_pages).await;
         let server = server.map_err(|e| rename_flag(e, "--status-addr", "--store-status-addr"))?;
         // Keep the addresses for a restart of this store.
         let (addr, status_addr) = (server.addr().to_string(), server.status_addr().to_string());
         let settings = Settings { addr, status_addr, ..settings };
         let slot = Slot { id: server.id(), state: State::Runs };
         self.places.push(Place { slot, settings, server: Some(server) });
-        self.folder_count += 1;
         Ok(slot.id)
+    }
+
+    /// Returns the stores that were found to be lost since the last call. Each stays among the
+    /// [`slots`](Playground::slots) until it is removed.
+    pub fn take_losses(&mut self) -> Vec<LostStore> {
+        std::mem::take(&mut self.losses)
     }
 
     /// Returns the scheduler, or the first of its members that runs.
@@ -294,8 +373,12 @@ impl Playground {
         // Threads of the previous run may still be closing their files.
         let deadline = Instant::now() + FILE_RELEASE_TIMEOUT;
         let server = loop {
-            match start_store(&place.settings, pages).await {
+            match restart_store(id, &place.settings, pages).await {
                 Ok(server) => break server,
+                Err(error) if error.is::<LostStore>() => {
+                    self.losses.extend(error.downcast_ref().cloned());
+                    return Err(format!("{error}. The playground prints how to replace it"));
+                }
                 Err(error) if Instant::now() >= deadline => return Err(error.to_string()),
                 Err(_) => sleep(FILE_RELEASE_TIMEOUT / 10).await,
             }
@@ -314,33 +397,33 @@ impl Playground {
             return Err(format!("cannot add a store: a playground has at most {MAX_STORES}"));
         }
         self.require_leader().await?;
-        self.open().await.map_err(|error| error.to_string())
+        let id = self.open(self.folder_count, None).await.map_err(|error| error.to_string())?;
+        self.folder_count += 1;
+        Ok(id)
     }
 
     /// Waits until the scheduler or a store stops by itself, for example because its disk has
-    /// failed.
+    /// failed. A store that finds its data corrupt is only lost, and the wait goes on.
     ///
     /// # Errors
     /// Always returns an error, which says what has stopped and why.
     pub async fn ended(&mut self) -> Result<(), AnyError> {
-        let running = self.places.iter_mut().filter_map(|place| {
-            let id = place.slot.id;
-            let server = place.server.as_mut()?;
-            Some(Box::pin(async move { (id, server.ended().await) }))
-        });
-        let running: Vec<_> = running.collect();
-        let store = async {
-            if running.is_empty() {
-                return std::future::pending().await;
-            }
-            select_all(running).await.0
-        };
-        tokio::select! {
-            why = self.schedulers.ended() => Err(format!("the scheduler has stopped: {why}").into()),
-            (id, ended) = store => {
-                let why = ended.err().map_or_else(|| "no reason".into(), |error| error.to_string());
-                Err(format!("store {id} has stopped: {why}").into())
-            }
+        loop {
+            let (id, why) = tokio::select! {
+                why = self.schedulers.ended() => {
+                    return Err(format!("the scheduler has stopped: {why}").into());
+                }
+                ended = next_end(&mut self.places) => ended,
+            };
+            let Some(corrupt) = why.downcast_ref::<CorruptStore>() else {
+                return Err(format!("store {id} has stopped: {why}").into());
+            };
+            let place = self.place(id)?;
+            place.slot.state = State::Stopped;
+            // The caller may cancel this wait, so a task closes the store's connections.
+            place.server.take().map(|server| tokio::spawn(server.kill()));
+            let lost = LostStore::corrupt(id, &place.settings.data, &corrupt.damage);
+            self.losses.push(lost);
         }
     }
 
@@ -350,6 +433,48 @@ impl Playground {
         join_all(stores.map(StoreServer::shutdown_with_all)).await;
         self.schedulers.shutdown().await;
     }
+}
+
+/// Returns the number of replicas for this number of stores. It is odd.
+fn replicas(store_count: usize) -> usize {
+    if store_count < 3 { 1 } else { 3 }
+}
+
+async fn set_replicas(pd: &Pd, count: usize) -> Result<(), AnyError> {
+    let cluster = Some(Cluster { id: pd.cluster(), max_peer_count: count.try_into()? });
+    let request = PutClusterConfigRequest { header: Some(pd.header()), cluster };
+    pd.call(async |client| client.put_cluster_config(request).await).await?;
+    Ok(())
+}
+
+/// Waits until a running store stops by itself, and returns its id and the reason.
+async fn next_end(places: &mut [Place]) -> (u64, AnyError) {
+    let running = places.iter_mut().filter_map(|place| {
+        let id = place.slot.id;
+        let server = place.server.as_mut()?;
+        Some(Box::pin(async move { (id, server.ended().await) }))
+    });
+    let running: Vec<_> = running.collect();
+    if running.is_empty() {
+        return std::future::pending().await;
+    }
+    let (id, ended) = select_all(running).await.0;
+    (id, ended.err().unwrap_or_else(|| "no reason".into()))
+}
+
+/// Starts a store that has run before. The error is a [`LostStore`] if its folder is lost or corrupt.
+async fn restart_store(
+    id: u64,
+    of: &Settings,
+    pages: fn(Watch) -> Router,
+) -> Result<StoreServer, AnyError> {
+    if let Some(lost) = LostStore::if_absent(id, &of.data) {
+        return Err(lost.into());
+    }
+    start_store(of, pages).await.map_err(|error| match error.downcast_ref::<CorruptStore>() {
+        Some(corrupt) => LostStore::corrupt(id, &of.data, &corrupt.damage).into(),
+        None => error,
+    })
 }
 
 // An `async fn` is compiled in each program that awaits it. These two futures are compiled here, once.

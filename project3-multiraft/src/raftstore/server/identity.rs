@@ -139,6 +139,16 @@ pub async fn reserve_id(data: &Path, pd: &Pd) -> Result<(), AnyError> {
     Ok(())
 }
 
+/// Returns true if `data` has a store's id or its data. Otherwise a start there creates a new store.
+pub fn has_store(data: &Path) -> bool {
+    super::start::LAYOUT.files.iter().any(|file| data.join(file).exists())
+}
+
+/// Returns the id of the store in `data`, if it can be read. The store's start reports why it cannot.
+pub fn stored_id(data: &Path) -> Option<u64> {
+    Some(read(data).ok()??.store?.id)
+}
+
 /// Step 1: gets the ids from the scheduler and stores them.
 async fn draw(data: &Path, pd: &Pd) -> Result<BootstrapRequest, AnyError> {
     let id = new_id(pd).await?;

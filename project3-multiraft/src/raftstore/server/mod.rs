@@ -64,9 +64,10 @@ mod status;
 
 pub use config::{Flags, Options, Settings};
 pub use driver::{Inputs, Order};
-pub use identity::reserve_id;
+pub use identity::{has_store, reserve_id, stored_id};
 pub use links::Links;
 pub use pace::WAY_OUT_OF_OVERLOAD;
 pub use pd::{Pd, PdAnswer, PdError};
+pub use replace::CorruptStore;
 pub use space::{WAY_OUT, way_out_when_full};
 pub use start::{Clients, Handles, Served, StoreServer};

@@ -110,7 +110,8 @@ answers! {
     AllocIdResponse AskBatchSplitResponse BootstrapResponse GetAllStoresResponse
     GetClusterConfigResponse GetGcSafePointResponse GetGcStateResponse GetMembersResponse
     GetRegionResponse
-    GetStoreResponse IsBootstrappedResponse PutStoreResponse RegionHeartbeatResponse
+    GetStoreResponse IsBootstrappedResponse PutClusterConfigResponse PutStoreResponse
+    RegionHeartbeatResponse
     ReportBatchSplitResponse ScanRegionsResponse StoreHeartbeatResponse SyncMaxTsResponse
     TsoResponse UpdateGcSafePointResponse UpdateServiceGcSafePointResponse
 }

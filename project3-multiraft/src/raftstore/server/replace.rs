@@ -8,11 +8,32 @@
 use std::path::Path;
 
 use proto::pdpb::ErrorType;
+use raftcore::StorageError;
 use raftkv::Error;
 
 use super::identity;
 use super::pd::PdError;
 use crate::process::AnyError;
+
+/// The error of a store whose files are damaged or incomplete. Its text has the next step.
+#[derive(Debug, thiserror::Error)]
+#[error("{text}")]
+#[non_exhaustive]
+pub struct CorruptStore {
+    /// The damage that was found, without advice.
+    pub damage: String,
+    text: String,
+}
+
+/// Returns the damage, if that is the cause of the error.
+fn damage(error: &Error) -> Option<String> {
+    match error {
+        Error::Corrupt(what) | Error::Raft(raftcore::Error::Storage(StorageError::Other(what))) => {
+            Some(what.clone())
+        }
+        _ => None,
+    }
+}
 
 /// Returns the command that removes a store permanently.
 fn removal(store: &str) -> String {
@@ -61,30 +82,32 @@ pub(super) fn older_copy(store: u64, what: &str) -> AnyError {
 /// Adds the next step to the error that has ended a running store. A disk may misread a page once,
 /// so only the next start can tell whether the store must be replaced.
 pub(super) fn advise_end(data: &Path, error: Error) -> AnyError {
-    let what = match error {
+    let what = match &error {
         Error::Corrupt(what) => format!("the store's data is damaged ({what})"),
         Error::Raft(error) => error.to_string(),
-        other => return advise(data, other),
+        _ => return advise(data, error),
     };
-    format!(
+    let text = format!(
         "{what}. The other stores go on without it. Check the disk, then start the store again: it \
          verifies its files, and names the next step if they are damaged"
-    )
-    .into()
+    );
+    match damage(&error) {
+        Some(damage) => CorruptStore { damage, text }.into(),
+        None => text.into(),
+    }
 }
 
 /// Adds the next step to an error of the store in `data`.
 pub(super) fn advise(data: &Path, error: Error) -> AnyError {
     match error {
-        error @ Error::Corrupt(_) => {
-            let known = identity::read(data).ok().flatten().and_then(|known| known.store);
-            let id = known.map_or("ID".into(), |store| store.id.to_string());
+        Error::Corrupt(ref damage) => {
+            let id = identity::stored_id(data).map_or("ID".into(), |id| id.to_string());
             let removal = removal(&id);
-            format!(
+            let text = format!(
                 "{error}. To replace it, start a new store with an empty `data` and another `addr`, then \
                  remove this one: {removal}"
-            )
-            .into()
+            );
+            CorruptStore { damage: damage.clone(), text }.into()
         }
         Error::WrongStore { found, wanted } => format!(
             "{} contains files of two stores: `identity` is that of store {wanted}, and `store` that of store {found}. Put the \
@@ -95,6 +118,9 @@ pub(super) fn advise(data: &Path, error: Error) -> AnyError {
         error @ (Error::Engine(standalone::Error::Io { .. }) | Error::System { .. }) => {
             format!("{error}. {DISK_FAILURE_ADVICE}").into()
         }
-        other => other.into(),
+        other => match damage(&other) {
+            Some(damage) => CorruptStore { damage, text: other.to_string() }.into(),
+            None => other.into(),
+        },
     }
 }

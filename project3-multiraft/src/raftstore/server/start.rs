@@ -304,8 +304,7 @@ impl StoreServer {
     /// process.
     pub async fn kill(mut self) {
         self.inputs.put(Input::Word(Order::Die)).await;
-        // Ignore the result, which only says that the store was killed.
-        let _ = self.ended.await;
+        self.join_loop().await;
         // This ends streams and connections. Open calls get no answer.
         self.stop.now();
         self.serving.shutdown().await;
@@ -323,9 +322,16 @@ impl StoreServer {
         self.stop.now();
         while self.serving.join_next().await.is_some() {}
         self.inputs.put(Input::Stop).await;
-        // Ignore the result: the store may have ended before, or its error is reported already.
-        let _ = self.ended.await;
+        self.join_loop().await;
         tracing::info!(id = self.id, "stopped");
+    }
+
+    /// Waits for the end of the loop, unless [`StoreServer::ended`] has reported it already.
+    async fn join_loop(&mut self) {
+        if !self.ended.is_terminated() {
+            // Ignore the result: the caller has told the store to end.
+            let _ = (&mut self.ended).await;
+        }
     }
 }
 

@@ -5,6 +5,7 @@ mod client;
 mod ctl;
 mod dashboard;
 mod gc;
+mod greeting;
 mod http;
 mod launcher;
 mod playground;
@@ -89,7 +90,7 @@ fn run(command: Command) -> Result<(), AnyError> {
     match command {
         Command::Playground(args) => {
             log_to_stderr(&args.log)?;
-            runtime()?.block_on(playground::run(&args))
+            playground::run(&args, runtime()?)
         }
         Command::Scheduler { flags, options, gc } => {
             let options = options.read(&flags)?;

@@ -5,16 +5,19 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use multiraft::raftstore::server::{Links, StoreServer};
+use multiraft::raftstore::server::Links;
 use multiraft::scheduler::server::{FileConfig, Options};
 use standalone::server::net::through_loopback;
 use standalone::server::{Security, exit_on_panic, interrupted};
 use tempfile::TempDir;
-use txn::server::{Config, Part, Playground, PlaygroundConfig, Solo};
+use tokio::runtime::Runtime;
+use txn::server::{Config, Playground, PlaygroundConfig, Solo};
 
+use crate::ctl::{DEFAULT_PD, DEFAULT_STATUS};
 use crate::dashboard::control::{Control, PlaygroundCommand};
 use crate::gc::{Collector, GcFlags};
-use crate::{AnyError, dashboard};
+use crate::launcher::reword;
+use crate::{AnyError, dashboard, greeting};
 
 /// The options of the playground.
 #[derive(clap::Args)]
@@ -32,7 +35,7 @@ pub struct Args {
     raw_only: bool,
 
     /// The address of PD; give this address to clients. Further members are ten ports apart
-    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2379")]
+    #[arg(long, value_name = "HOST:PORT", default_value = DEFAULT_PD)]
     pd_addr: String,
 
     /// The address of the first store; the others use the next ports, and port 0 picks free ones
@@ -40,7 +43,7 @@ pub struct Args {
     addr: String,
 
     /// The address of the scheduler's status pages and the dashboard
-    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2381")]
+    #[arg(long, value_name = "HOST:PORT", default_value = DEFAULT_STATUS)]
     status_addr: String,
 
     /// The address of the first store's status pages; the others use the next ports
@@ -85,11 +88,21 @@ impl Args {
 }
 
 /// Runs a playground until it is interrupted.
-pub async fn run(args: &Args) -> Result<(), AnyError> {
+pub fn run(args: &Args, runtime: Runtime) -> Result<(), AnyError> {
+    let mut scratch = None;
+    let done = runtime.block_on(serve(args, &mut scratch));
+    // An interrupted start leaves tasks behind, which could add files during the removal.
+    drop(runtime);
+    drop(scratch);
+    done
+}
+
+/// Starts a playground and serves. With `--memory`, it leaves its directory in `scratch`.
+async fn serve(args: &Args, scratch: &mut Option<TempDir>) -> Result<(), AnyError> {
     exit_on_panic();
-    // Watch for signals before anything is open. Then a signal during the start also causes a clean
-    // shutdown.
+    // Watch for signals before anything is open, so that none leaves a temporary directory behind.
     let interrupted = interrupted()?;
+    tokio::pin!(interrupted);
     let collector = Collector::new(&args.gc, &FileConfig::default())?;
     if args.stores == 1 {
         if args.schedulers > 1 || args.raw_only {
@@ -99,7 +112,7 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
         }
         return solo(args, collector, interrupted).await;
     }
-    let scratch = args.memory.then(scratch).transpose()?;
+    *scratch = args.memory.then(temporary_directory).transpose()?;
     let data = scratch.as_ref().map_or(args.data.as_path(), TempDir::path);
     let links = Links::default();
     let config = PlaygroundConfig {
@@ -124,14 +137,18 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
     }
     let status = (0..args.stores).map(|n| behind("store-status-addr", &args.store_status_addr, n));
     let status = status.collect::<Result<_, _>>()?;
-    let mut playground =
-        Playground::start_with_options(config, options, pages, dashboard::of_store, status).await?;
+    let start = Playground::start_with_options(config, options, pages, dashboard::of_store, status);
+    // The start waits for the scheduler's leader, and for ids. A signal cuts it short, like a crash.
+    let mut playground = tokio::select! {
+        started = start => started?,
+        () = &mut interrupted => return Ok(()),
+    };
     let pd = playground.schedulers().addrs();
     control.told(&pd, playground.slots());
     let what = if args.memory { "memory".into() } else { data.display().to_string() };
-    tell(&crate::launcher::reword(&welcome(&mut playground, &what, args.raw_only)));
+    warn_of_losses(&mut playground);
+    tell(&reword(&greeting::welcome(&mut playground, &what, args.raw_only)));
     let collecting = collector.start(pd.clone(), Security::default());
-    tokio::pin!(interrupted);
     let mut beats = tokio::time::interval(Duration::from_millis(500));
     let done = loop {
         tokio::select! {
@@ -142,12 +159,17 @@ pub async fn run(args: &Args) -> Result<(), AnyError> {
                 failed => break failed,
             },
             Some((command, answer)) = commands.recv() => {
-                let done = obey(&mut playground, command).await;
+                // The start of a store may wait for the scheduler, too.
+                let done = tokio::select! {
+                    done = obey(&mut playground, command) => done,
+                    () = &mut interrupted => break Ok(()),
+                };
                 control.told(&pd, playground.slots());
                 // The client may have disconnected.
                 let _ = answer.send(done);
             }
         }
+        warn_of_losses(&mut playground);
     };
     drop(collecting);
     playground.shutdown().await;
@@ -219,31 +241,9 @@ fn behind(flag: &str, addr: &str, n: u16) -> Result<String, String> {
     Ok(format!("{host}:{port}"))
 }
 
-/// Returns the text that is printed after the start. Programs that start this one read the first
-/// line. The rest is for the user.
-fn welcome(playground: &mut Playground, data: &str, raw_only: bool) -> String {
-    let (pd, status) = (playground.schedulers().addrs(), playground.schedulers().status_addr());
-    let line = |store: &StoreServer| {
-        let (id, addr, status) = (store.id(), store.addr(), store.status_addr());
-        format!("store {id} at {addr}:  http://{status}/\n")
-    };
-    let stores: String = playground.stores().map(line).collect();
-    let flag = if pd.ends_with(":2379") { String::new() } else { format!(" --pd {pd}") };
-    let extras = playground.stores().next().map(|store| store.extras().to_string());
-    let extras = extras.unwrap_or_default();
-    let transactions = match Part::Transactions.require() {
-        _ if raw_only => String::new(),
-        Ok(()) => format!(
-            "  cargo tinykv ctl{flag} txn put alice 100\n  cargo tinykv ctl{flag} mvcc alice\n"
-        ),
-        Err(why) => format!("\nOnly raw calls work: {why}.\n"),
-    };
-    format!(
-        "ready pd-addr={pd} status-addr={status} {extras} data={data}\n\n\
-         PD, for clients:  {pd}\ndashboard:        http://{status}/\n{stores}\n\
-         Try, in another terminal:\n\n  cargo tinykv ctl{flag} put greeting hello\n\
-         {transactions}\nctrl-c ends it.\n"
-    )
+/// Prints a warning for each store that was lost since the last call. Ignores a closed pipe.
+fn warn_of_losses(playground: &mut Playground) {
+    let _ = io::stderr().write_all(reword(&greeting::warnings(playground)).as_bytes());
 }
 
 /// Prints text to standard output. Ignores a closed pipe.
@@ -253,7 +253,7 @@ fn tell(text: &str) {
 }
 
 /// Creates a temporary directory, which is removed at the end.
-fn scratch() -> Result<TempDir, AnyError> {
+fn temporary_directory() -> Result<TempDir, AnyError> {
     let made = tempfile::Builder::new().prefix("tinykv-").tempdir();
     made.map_err(|error| {
         let here = std::env::temp_dir();

@@ -3,7 +3,7 @@
 use interop::wait::block_until;
 use tempfile::TempDir;
 
-use super::running::Playground;
+use super::running::{Playground, tinykv};
 
 #[test]
 fn each_command_says_what_it_found_or_did() {
@@ -101,10 +101,7 @@ fn an_error_names_the_problem_and_the_next_step() {
         let said = playground.complains(words);
         assert!(parts.iter().all(|part| said.contains(part)), "ctl {words:?}: {said}");
     }
-    let nobody = super::running::tinykv()
-        .args(["ctl", "--pd", "127.0.0.1:1", "store"])
-        .output()
-        .expect("it runs");
+    let nobody = tinykv().args(["ctl", "--pd", "127.0.0.1:1", "store"]).output().expect("it runs");
     let said = String::from_utf8_lossy(&nobody.stderr).into_owned();
     assert!(said.contains("127.0.0.1:1") && said.contains("cargo playground"), "{said}");
 }
@@ -147,4 +144,32 @@ fn stores_die_and_links_break_and_the_data_is_there() {
     playground.says(&["stop-store", &leader]);
     playground.says(&["txn", "put", "alice", "300"]);
     assert_eq!(playground.says(&["txn", "get", "alice"]), "300\n");
+}
+
+#[test]
+fn an_order_does_not_reach_another_cluster_than_that_of_pd() {
+    let (first, second) = (Playground::start(), Playground::start());
+    first.insist(&["health"]);
+    let status = ["--status", &first.status];
+    let orders = [
+        "transfer-leader 2 4",
+        "add-peer 2 4",
+        "remove-peer 2 4",
+        "kill-store 4",
+        "stop-store 4",
+        "add-store",
+        "cut-link 1 4",
+    ];
+    for order in orders {
+        let typed = second.command("ctl").args(status).args(order.split(' ')).output().unwrap();
+        for done in [typed, second.script_with(&status, order)] {
+            let said = String::from_utf8_lossy(&done.stderr);
+            assert!(!done.status.success() && said.contains("do not belong to PD"), "{done:?}");
+        }
+    }
+    assert!(first.insist(&["health"]).starts_with("healthy: stores 3"));
+
+    // Without `--pd`, the status address alone names the playground.
+    assert!(tinykv().arg("ctl").args(status).args(["kill-store", "4"]).status().unwrap().success());
+    assert!(first.script_with(&status, "start-store 4").status.success());
 }

@@ -10,21 +10,9 @@ use super::running::{Playground, free_ports};
 
 /// Returns the ids of the stores that are not removed.
 fn stores(playground: &Playground) -> Vec<String> {
-    let listed = insist(playground, &["store"]);
+    let listed = playground.insist(&["store"]);
     let live = listed.lines().filter(|line| !line.contains("Tombstone"));
     live.map(|line| line.split(' ').nth(1).unwrap().to_owned()).collect()
-}
-
-/// Repeats a command until it succeeds, and returns its output.
-fn insist(playground: &Playground, words: &[&str]) -> String {
-    let mut said = String::new();
-    block_until(&format!("a successful {words:?}"), || {
-        let output = playground.ctl(words);
-        said = String::from_utf8_lossy(&output.stdout).into_owned();
-        print!("{words:?}: {said}{}", String::from_utf8_lossy(&output.stderr));
-        output.status.success()
-    });
-    said
 }
 
 /// Returns a function that starts the same playground with three members again and again.
@@ -42,7 +30,7 @@ fn stores_have_the_ids_of_the_manual_and_a_removed_one_stays_away() {
     let path = data.path().to_str().unwrap();
     let playground = Playground::start_with(&["--data", path, "--stores", "4"]);
     assert_eq!(stores(&playground), ["1", "4", "7", "10"]);
-    insist(&playground, &["region", "2"]);
+    playground.insist(&["region", "2"]);
     for line in ["kill-store 5", "cut-link 1 5", "remove-store 5", "add-peer 2 5"] {
         let said = playground.complains(&line.split(' ').collect::<Vec<_>>());
         assert!(said.contains("[1, 4, 7, 10]"), "{line}: {said}");
@@ -55,7 +43,7 @@ fn stores_have_the_ids_of_the_manual_and_a_removed_one_stays_away() {
     assert!(playground.interrupt());
 
     let playground = Playground::start_with(&["--data", path, "--stores", "2"]);
-    assert!(insist(&playground, &["health"]).contains("copies 3"));
+    assert!(playground.insist(&["health"]).contains("copies 3"));
     playground.says(&["add-store"]);
     assert_eq!(stores(&playground).len(), 4);
 }
@@ -68,16 +56,16 @@ fn killed_and_removed_members_come_back() {
     let members: Vec<&str> = pd.split(',').collect();
     let is_whole = |playground: &Playground| {
         block_until("three members", || {
-            insist(playground, &["scheduler"]).matches("  Up").count() == 3
+            playground.insist(&["scheduler"]).matches("  Up").count() == 3
         });
-        insist(playground, &["health"]);
+        playground.insist(&["health"]);
     };
     is_whole(&playground);
     playground.says(&["kill-scheduler", members[0]]);
     playground.says(&["kill-scheduler", members[1]]);
     assert!(playground.complains(&["add-store"]).contains("start-scheduler"));
     playground.says(&["start-scheduler", members[1]]);
-    insist(&playground, &["remove-scheduler", members[0]]);
+    playground.insist(&["remove-scheduler", members[0]]);
     assert!(playground.interrupt());
     is_whole(&start("3"));
 }
@@ -90,7 +78,7 @@ fn random_commands_and_restarts_lose_nothing() {
     let mut playground = start("3");
     let members: Vec<String> = playground.pd.split(',').map(Into::into).collect();
     for round in 0..3 {
-        insist(&playground, &["txn", "put", &format!("key{round}"), "kept"]);
+        playground.insist(&["txn", "put", &format!("key{round}"), "kept"]);
         let ids = stores(&playground);
         for _ in 0..8 {
             let (store, other, member) = (rng.pick(&ids), rng.pick(&ids), rng.pick(&members));
@@ -129,10 +117,10 @@ fn random_commands_and_restarts_lose_nothing() {
         playground.ctl(&["keep-store", &store]);
     }
     while stores(&playground).len() < 3 {
-        insist(&playground, &["add-store"]);
+        playground.insist(&["add-store"]);
     }
-    assert!(insist(&playground, &["health"]).contains("copies 3"));
-    assert_eq!(insist(&playground, &["txn", "scan"]), "key0 = kept\nkey1 = kept\nkey2 = kept\n");
+    assert!(playground.insist(&["health"]).contains("copies 3"));
+    assert_eq!(playground.insist(&["txn", "scan"]), "key0 = kept\nkey1 = kept\nkey2 = kept\n");
 }
 
 #[test]
@@ -154,9 +142,7 @@ fn a_page_without_current_data_says_so() {
     let mut browser = Browser::start(&program, 1280, 900);
     let playground = Playground::start_with(&["--memory", "--schedulers", "3"]);
     let members: Vec<&str> = playground.pd.split(',').collect();
-    block_until("three members", || {
-        insist(&playground, &["scheduler"]).matches("  Up").count() == 3
-    });
+    block_until("three members", || playground.insist(&["scheduler"]).matches("  Up").count() == 3);
     browser.open(&format!("http://{}/", playground.status));
     let mut shows = |yes: &str, no: &str| {
         let text = "document.querySelector('header').innerText + stores.innerText";

@@ -6,4 +6,5 @@ mod ctl;
 mod dashboard;
 mod experiments;
 mod garbage;
+mod losses;
 pub mod running;

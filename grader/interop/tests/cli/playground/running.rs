@@ -76,6 +76,18 @@ impl Playground {
         String::from_utf8(output.stdout).expect("it is text")
     }
 
+    /// Repeats `tinykv ctl` until it succeeds, and returns its output.
+    pub fn insist(&self, words: &[&str]) -> String {
+        let mut said = String::new();
+        block_until(&format!("a successful {words:?}"), || {
+            let output = self.ctl(words);
+            said = String::from_utf8_lossy(&output.stdout).into_owned();
+            print!("{words:?}: {said}{}", String::from_utf8_lossy(&output.stderr));
+            output.status.success()
+        });
+        said
+    }
+
     /// Runs `tinykv ctl`, which must fail, and returns its error.
     pub fn complains(&self, words: &[&str]) -> String {
         let output = self.ctl(words);
@@ -85,7 +97,13 @@ impl Playground {
 
     /// Runs `tinykv ctl` with a script on standard input.
     pub fn script(&self, lines: &str) -> Output {
+        self.script_with(&[], lines)
+    }
+
+    /// Works like [`Playground::script`], with these options.
+    pub fn script_with(&self, options: &[&str], lines: &str) -> Output {
         let mut ctl = self.command("ctl");
+        ctl.args(options);
         ctl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut running = ctl.spawn().expect("it starts");
         let mut stdin = running.stdin.take().expect("it is piped");

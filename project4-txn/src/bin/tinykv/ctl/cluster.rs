@@ -101,10 +101,11 @@ impl Session {
 
     pub(super) async fn plan(&self, what: &str, region: u64, store: u64) -> Result<(), AnyError> {
         let refused = |why: String| format!("{what} {region} {store} was not accepted: {why}");
+        let pages = self.own_status().await.map_err(|why| refused(why.to_string()))?;
         // The scheduler would accept a peer on a store that does not exist.
         self.require_store(store).await.map_err(refused)?;
         let path = format!("/regions/{region}/{what}/{store}");
-        let mut why = match http::ask("POST", self.status().await, &path, None).await {
+        let mut why = match http::ask("POST", pages, &path, None).await {
             Ok(said) => return Ok(say(said)?),
             Err(why) => why.to_string(),
         };

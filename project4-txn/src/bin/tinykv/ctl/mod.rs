@@ -26,21 +26,26 @@ use standalone::server::SecurityFlags;
 
 use crate::AnyError;
 use crate::client::Client;
+use crate::client::pd::Scheduler;
 use crate::client::transaction::Txn;
 use crate::show;
 use schedulers::Address;
 pub use stores::Degraded;
 
+/// The addresses of a playground with the default options.
+pub const DEFAULT_PD: &str = "127.0.0.1:2379";
+pub const DEFAULT_STATUS: &str = "127.0.0.1:2381";
+
 /// The options of `tinykv ctl`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// The address of PD, or those of its members, separated by commas
-    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2379")]
-    pd: String,
+    /// The address of PD, or those of its members, separated by commas [default: 127.0.0.1:2379]
+    #[arg(long, value_name = "HOST:PORT")]
+    pd: Option<String>,
 
     /// The address of the scheduler's status pages, or those of its members, for commands that PD
     /// does not support
-    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2381")]
+    #[arg(long, value_name = "HOST:PORT", default_value = DEFAULT_STATUS)]
     status: String,
 
     /// The certificates of encrypted connections.
@@ -156,6 +161,8 @@ enum TxnCommand {
 struct Session {
     client: Arc<Client>,
     status_addr: String,
+    /// True if `--pd` was given. Only then does it say which playground an order is for.
+    is_pd_typed: bool,
     txn: Option<Txn>,
     /// True if more commands may follow, so that a transaction can stay open.
     expects_more_commands: bool,
@@ -164,12 +171,21 @@ struct Session {
 /// Runs the command, the prompt or the script, and prints the results.
 pub async fn run(args: Args) -> Result<(), AnyError> {
     if let Some(Command::Play(order)) = &args.command {
-        return order.send(&args.status).await;
+        let pd = match &args.pd {
+            // A PD without a leader does not tell its cluster, and the order may bring a leader back.
+            Some(pd) => Scheduler::connect(pd, &args.security.read()?).await.ok(),
+            None => None,
+        };
+        return order.send(&args.status, pd.as_ref()).await;
     }
-    let client = Arc::new(Client::connect(&args.pd, &args.security.read()?).await?);
-    let lasts = args.command.is_none();
-    let mut session =
-        Session { client, status_addr: args.status, txn: None, expects_more_commands: lasts };
+    let pd = args.pd.as_deref().unwrap_or(DEFAULT_PD);
+    let mut session = Session {
+        client: Arc::new(Client::connect(pd, &args.security.read()?).await?),
+        status_addr: args.status,
+        is_pd_typed: args.pd.is_some(),
+        txn: None,
+        expects_more_commands: args.command.is_none(),
+    };
     let done = match args.command {
         Some(command) => session.execute(command).await,
         None => Box::pin(repl::run(&mut session)).await,
@@ -204,7 +220,9 @@ impl Session {
             Command::RemovePeer { region, store } => self.plan("remove-peer", region, store).await,
             Command::Tso => self.tso().await,
             Command::Gc { life_time } => self.gc(life_time).await,
-            Command::Play(order) => order.send(&self.status_addr).await,
+            Command::Play(order) => {
+                order.send(&self.status_addr, self.is_pd_typed.then(|| self.client.pd())).await
+            }
         }
     }
 }

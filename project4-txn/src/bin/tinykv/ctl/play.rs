@@ -1,8 +1,10 @@
-//! The commands for playgrounds. They do not call PD, so they also work while it has no leader.
+//! The commands for playgrounds. They do not need PD, so they also work while it has no leader.
 
 use futures_util::future::select_ok;
 
 use super::Address;
+use super::schedulers::{cluster_id, other_cluster};
+use crate::client::pd::Scheduler;
 use crate::show::say;
 use crate::{AnyError, http};
 
@@ -27,8 +29,9 @@ pub(super) enum PlaygroundCommand {
 }
 
 impl PlaygroundCommand {
-    /// Sends the command to a status address, with the token from the playground's page.
-    pub(super) async fn send(&self, status: &str) -> Result<(), AnyError> {
+    /// Sends the command to a status address, with the token from the playground's page. Refuses
+    /// if that playground is known to have another cluster than `pd`.
+    pub(super) async fn send(&self, status: &str, pd: Option<&Scheduler>) -> Result<(), AnyError> {
         let path = match self {
             PlaygroundCommand::StopStore { store } => format!("stores/{store}/stop"),
             PlaygroundCommand::KillStore { store } => format!("stores/{store}/kill"),
@@ -53,6 +56,12 @@ impl PlaygroundCommand {
             let next = "stop the server in the terminal in which it was started";
             format!("{status} is not a playground: {next}")
         })?;
+        if let Some(pd) = pd
+            && let Ok(Some(cluster)) = cluster_id(at).await
+            && cluster != pd.line().cluster()
+        {
+            return Err(other_cluster(at, pd));
+        }
         let token = format!("x-tinykv-token: {token}");
         Ok(say(http::ask("POST", at, &format!("/control/{path}"), Some(&token)).await?)?)
     }

@@ -7,6 +7,7 @@ use futures_util::future::{join_all, select_ok};
 use proto::pdpb::{GetMembersResponse, Member};
 
 use super::Session;
+use crate::client::pd::Scheduler;
 use crate::show::say;
 use crate::{AnyError, http};
 
@@ -115,7 +116,7 @@ impl Session {
     /// `--pd` given, the default of `--status` may point to another cluster with the same ids.
     pub(super) async fn own_status(&self) -> Result<&str, AnyError> {
         let pages = self.status().await;
-        let page = http::ask("GET", pages, "/status", None).await.map_err(|why| {
+        let cluster = cluster_id(pages).await.map_err(|why| {
             let is_follower = why.to_string().starts_with("not leader");
             let advice = if is_follower {
                 ". Give --status the status addresses of all members"
@@ -124,14 +125,28 @@ impl Session {
             };
             format!("{why}{advice}")
         })?;
-        let page: serde_json::Value = serde_json::from_str(&page).unwrap_or_default();
-        if page["cluster_id"].as_u64() != Some(self.client.pd().line().cluster()) {
-            return Err(format!(
-                "the status pages at {pages} do not belong to PD at {}: name the scheduler's with --status",
-                self.client.pd().address()
-            )
-            .into());
+        if cluster != Some(self.client.pd().line().cluster()) {
+            return Err(other_cluster(pages, self.client.pd()));
         }
         Ok(pages)
     }
+}
+
+/// Returns the cluster id that these status pages show, if they are a scheduler's.
+///
+/// # Errors
+/// The pages do not answer, or their member does not lead.
+pub(super) async fn cluster_id(pages: &str) -> Result<Option<u64>, AnyError> {
+    let page = http::ask("GET", pages, "/status", None).await?;
+    let page: serde_json::Value = serde_json::from_str(&page).unwrap_or_default();
+    Ok(page["cluster_id"].as_u64())
+}
+
+/// Returns the refusal of status pages that belong to another cluster than PD.
+pub(super) fn other_cluster(pages: &str, pd: &Scheduler) -> AnyError {
+    format!(
+        "the status pages at {pages} do not belong to PD at {}: name the scheduler's with --status",
+        pd.address()
+    )
+    .into()
 }

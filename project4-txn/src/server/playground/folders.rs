@@ -1,0 +1,98 @@
+//! Finds out which store belongs to each folder of a playground, even if the folder is lost.
+//!
+//! The stores of a playground are in `store-1`, `store-2` and so on. An empty folder is right for a
+//! new store. But in the place of a lost one, it would hide the loss, and ask for an address that the
+//! lost store still has. So the folders up to the highest one, and one for each store that the
+//! scheduler lists, are *used*. New stores come after them.
+//!
+//! A folder names its store's id. Ids grow with the folders' numbers, so the listed ids that no
+//! folder names go to the folders without an id, in order:
+//!
+//! ```text
+//! the scheduler lists   1          4          7          10
+//! folder                store-1    store-2    store-3    store-4    store-5
+//! content               id 1       missing    id 7       emptied    empty
+//! result                starts     4 is lost  starts     10 is lost starts
+//! ```
+//!
+//! The last folder was left by an interrupted start. The scheduler has never listed its store, so
+//! no region has a copy there, and it can start like a new one.
+//!
+//! A store that has joined from outside is listed, too, and looks like one with a missing folder.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use multiraft::raftstore::server::{has_store, stored_id};
+use proto::metapb::{Store, StoreState};
+
+/// A store of the cluster that cannot run, because its folder is lost or corrupt.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("store {id} stays down, because its folder {} {cause}", folder.display())]
+#[non_exhaustive]
+pub struct LostStore {
+    /// The id that `ctl remove-store` needs.
+    pub id: u64,
+    folder: PathBuf,
+    /// The end of a sentence about the folder.
+    cause: String,
+}
+
+impl LostStore {
+    /// Returns the loss, if a start in this folder would create another store.
+    pub(super) fn if_absent(id: u64, folder: &Path) -> Option<LostStore> {
+        let cause = if folder.exists() { "has lost its files" } else { "is missing" };
+        (!has_store(folder)).then(|| LostStore { id, folder: folder.into(), cause: cause.into() })
+    }
+
+    pub(super) fn corrupt(id: u64, folder: &Path, damage: &str) -> LostStore {
+        LostStore { id, folder: folder.into(), cause: format!("is corrupt ({damage})") }
+    }
+}
+
+/// The part of a used folder in the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Usage {
+    /// It belongs to this store, whatever it contains now.
+    Listed(u64),
+    /// It contains a store that the scheduler does not list.
+    Unlisted,
+    /// A start was interrupted before the folder got an id.
+    Begun,
+    /// Its store was removed, or it is missing and had no store.
+    Retired,
+}
+
+/// Returns the path of a folder. `n` counts from 0.
+pub(super) fn path(data: &Path, n: usize) -> PathBuf {
+    data.join(format!("store-{}", n + 1))
+}
+
+/// Returns the highest number in a folder's name, or 0.
+pub(super) fn highest_number(data: &Path) -> usize {
+    // A larger number is part of another name, such as the date of a copy.
+    let number = |name: &str| name.strip_prefix("store-")?.parse::<u16>().ok();
+    let entries = fs::read_dir(data).into_iter().flatten().flatten();
+    entries.filter_map(|entry| number(entry.file_name().to_str()?)).max().map_or(0, usize::from)
+}
+
+/// Returns the usage of each used folder. `listed` has the scheduler's stores, with tombstones.
+pub(super) fn used(data: &Path, listed: &[Store]) -> Vec<Usage> {
+    let count = highest_number(data).max(listed.len());
+    let folders: Vec<PathBuf> = (0..count).map(|n| path(data, n)).collect();
+    let named: Vec<Option<u64>> = folders.iter().map(|folder| stored_id(folder)).collect();
+    let mut unnamed: BTreeSet<u64> = listed.iter().map(|store| store.id).collect();
+    unnamed.retain(|&id| !named.contains(&Some(id)));
+    let usage = |(folder, named): (&PathBuf, Option<u64>)| {
+        let id = named.or_else(|| unnamed.pop_first());
+        match listed.iter().find(|store| Some(store.id) == id) {
+            Some(store) if store.state() == StoreState::Tombstone => Usage::Retired,
+            Some(store) => Usage::Listed(store.id),
+            None if has_store(folder) => Usage::Unlisted,
+            None if folder.exists() => Usage::Begun,
+            None => Usage::Retired,
+        }
+    };
+    folders.iter().zip(named).map(usage).collect()
+}
