@@ -157,6 +157,22 @@ impl Playground {
         store_pages: fn(Watch) -> Router,
         status_addrs: Vec<String>,
     ) -> Result<Playground, AnyError> {
+        let never = std::future::pending();
+        let started =
+            Self::start_until(config, options, scheduler_pages, store_pages, status_addrs, never);
+        Ok(started.await?.expect("nothing interrupts the start"))
+    }
+
+    /// Works like [`Playground::start_with_options`], which may wait long for the scheduler's leader
+    /// and for ids. If `interrupted` completes first, shuts everything down and returns `None`.
+    pub async fn start_until(
+        config: PlaygroundConfig,
+        options: Options,
+        scheduler_pages: impl FnMut(Arc<Driver>) -> Router + Send + 'static,
+        store_pages: fn(Watch) -> Router,
+        status_addrs: Vec<String>,
+        interrupted: impl Future<Output = ()>,
+    ) -> Result<Option<Playground>, AnyError> {
         super::Part::Cluster.require()?;
         // The stores of an earlier run start, too, and keep their copies.
         let max_replicas = replicas(config.addrs.len().max(folders::highest_number(&config.data)));
@@ -179,11 +195,16 @@ impl Playground {
             folder_count: 0,
             losses: Vec::new(),
         };
-        if let Err(error) = playground.open_all(max_replicas).await {
-            playground.shutdown().await;
-            return Err(error);
-        }
-        Ok(playground)
+        // For the store that is just starting, an interruption is like a crash.
+        let ended = tokio::select! {
+            opened = playground.open_all(max_replicas) => match opened {
+                Ok(()) => return Ok(Some(playground)),
+                Err(error) => Err(error),
+            },
+            () = interrupted => Ok(None),
+        };
+        playground.shutdown().await;
+        ended
     }
 
     /// Starts the stores of the used folders, and then the new ones. The scheduler has started with

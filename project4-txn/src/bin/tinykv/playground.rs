@@ -91,7 +91,7 @@ impl Args {
 pub fn run(args: &Args, runtime: Runtime) -> Result<(), AnyError> {
     let mut scratch = None;
     let done = runtime.block_on(serve(args, &mut scratch));
-    // An interrupted start leaves tasks behind, which could add files during the removal.
+    // An interrupted store may still be saving a file, which must not appear during the removal.
     drop(runtime);
     drop(scratch);
     done
@@ -137,12 +137,15 @@ async fn serve(args: &Args, scratch: &mut Option<TempDir>) -> Result<(), AnyErro
     }
     let status = (0..args.stores).map(|n| behind("store-status-addr", &args.store_status_addr, n));
     let status = status.collect::<Result<_, _>>()?;
-    let start = Playground::start_with_options(config, options, pages, dashboard::of_store, status);
-    // The start waits for the scheduler's leader, and for ids. A signal cuts it short, like a crash.
-    let mut playground = tokio::select! {
-        started = start => started?,
-        () = &mut interrupted => return Ok(()),
-    };
+    let start = Playground::start_until(
+        config,
+        options,
+        pages,
+        dashboard::of_store,
+        status,
+        &mut interrupted,
+    );
+    let Some(mut playground) = start.await? else { return Ok(()) };
     let pd = playground.schedulers().addrs();
     control.told(&pd, playground.slots());
     let what = if args.memory { "memory".into() } else { data.display().to_string() };
