@@ -100,7 +100,7 @@ lint.workflows() {
     local parts="${first_tier[*]} ${further[*]}" part
     grep -qF "part: [${parts// /, }]" .github/workflows/ci.yml || fail "ci.yml must run these parts: $parts"
     for part in $parts; do grep -q "^| \`$part\` |" CONTRIBUTING.md || fail "CONTRIBUTING.md lacks the part $part"; done
-    local hosted=(.github/workflows/*.yml grader/class/manifests/{actions.yml,Dockerfile,gradescope/setup.sh})
+    local hosted=(.github/workflows/*.yml grader/class/manifests/{actions.yml,classroom.yml,Dockerfile,gradescope/setup.sh})
     if grep -LxE " *RUSTUP_TOOLCHAIN: \"$RUST\"|FROM rust:$RUST|RUST=$RUST" "${hosted[@]}" | grep .; then
         fail "these must name Rust $RUST"
     fi

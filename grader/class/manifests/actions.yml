@@ -45,10 +45,12 @@ jobs:
           SHARD: ${{ matrix.shard }}
           SUBMISSIONS: assignment-${{ inputs.stages }}/download
           REPORT: report
+      # An artifact's paths may not contain `"`, `:`, `*` or `?`, but a student's name may.
+      - run: tar -cf shard-${{ matrix.shard }}.tar report
       - uses: actions/upload-artifact@v7
         with:
           name: shard-${{ matrix.shard }}
-          path: report/${{ matrix.shard }}
+          path: shard-${{ matrix.shard }}.tar
   merge:
     needs: shard
     runs-on: ubuntu-24.04
@@ -57,10 +59,13 @@ jobs:
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - uses: actions/download-artifact@v8
         with:
-          path: report
+          pattern: shard-*
+          merge-multiple: true
+      - run: for shard in shard-*.tar; do tar -xf "$shard"; done
       # Exit code 1 only asks for a review.
       - run: cargo grade class merge whole report/* || [ $? -eq 1 ]
+      - run: tar -cf class.tar whole
       - uses: actions/upload-artifact@v7
         with:
           name: class
-          path: whole
+          path: class.tar

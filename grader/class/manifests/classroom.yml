@@ -6,10 +6,14 @@ name: Tests
 on: [push, workflow_dispatch]
 permissions:
   contents: read
+env:
+  # Name the semester's version of Rust here; see docs/src/semester.md.
+  RUSTUP_TOOLCHAIN: "1.95"
 jobs:
   run-autograding-tests:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: cargo grade 1 2a --plain --no-fail-fast

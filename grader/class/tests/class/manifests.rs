@@ -208,10 +208,41 @@ fn the_actions_matrix_passes_on_the_stages_the_secret_and_the_roster() {
     assert_grades(&run_shell(&["-c", step["run"].as_str().unwrap()], &env, 0).1, "assignment-1");
 }
 
+/// Runs a job's commands with `tar` in a folder, and returns the path that the job uploads.
+fn pack_artifact(job: &Yaml, folder: &Path) -> PathBuf {
+    let steps = job["steps"].as_vec().unwrap();
+    let commands = steps.iter().filter_map(|step| step["run"].as_str());
+    for command in commands.filter(|command| command.contains("tar ")) {
+        // Stands for `class merge`, which reads `report` and writes `whole`.
+        let script = format!("{command} && cp -R report whole");
+        let mut shell = Command::new("sh");
+        assert!(shell.args(["-ec", &script]).current_dir(folder).status().unwrap().success());
+    }
+    folder.join(steps.last().unwrap()["with"]["path"].as_str().unwrap())
+}
+
+#[test]
+fn the_actions_matrix_uploads_each_report_as_one_file() {
+    const PAGE: &str = "1/submissions/Ada \"A?\" Byron: */index.html";
+    let text = fs::read_to_string(folder().join("actions.yml")).unwrap();
+    let workflow = YamlLoader::load_from_str(&text.replace("${{ matrix.shard }}", "1")).unwrap();
+    let [shard, merge, instructor] = [(); 3].map(|()| TempDir::new().unwrap());
+    let page = shard.path().join("report").join(PAGE);
+    fs::create_dir_all(page.parent().unwrap()).unwrap();
+    fs::write(page, "points").unwrap();
+
+    let artifact = pack_artifact(&workflow[0]["jobs"]["shard"], shard.path());
+    fs::copy(&artifact, merge.path().join(artifact.file_name().unwrap())).unwrap();
+    let artifact = pack_artifact(&workflow[0]["jobs"]["merge"], merge.path());
+    let mut unpack = Command::new("tar");
+    assert!(unpack.arg("-xf").arg(artifact).current_dir(&instructor).status().unwrap().success());
+    assert_eq!(fs::read_to_string(instructor.path().join("whole").join(PAGE)).unwrap(), "points");
+}
+
 #[test]
 fn the_students_workflow_needs_no_retired_service() {
     let job = &yaml("classroom.yml")[0]["jobs"]["run-autograding-tests"];
-    let [checkout, grade] = &job["steps"].as_vec().unwrap()[..] else { panic!("{job:?}") };
+    let [checkout, _rust, grade] = &job["steps"].as_vec().unwrap()[..] else { panic!("{job:?}") };
     assert!(checkout["uses"].as_str().unwrap().starts_with("actions/checkout@"));
     let words = grade["run"].as_str().unwrap().strip_prefix("cargo grade ").unwrap().split(' ');
     let stages: Vec<String> = words.filter(|w| !w.starts_with('-')).map(str::to_owned).collect();
