@@ -16,6 +16,7 @@ use grader::student::list::{self, count};
 
 use super::start;
 use crate::handout::Scope;
+use crate::similar::assignment::Assignment;
 use crate::zoo::right::Solution;
 use crate::{check, gallery, handout, ladder, similar, sweep, viva, zoo};
 
@@ -228,14 +229,19 @@ fn mutants_in(list: &Path, app: &App, course: &Course) -> Result<Vec<zoo::Bug>> 
 
 fn similar(args: Similar, app: &App) -> Result<ExitCode> {
     let course = app.workspace.course()?;
+    let assignment = Assignment::of(&app.workspace, &course, app.stages())?;
     let scratch = app.workspace.scratch().join(format!("similar-{}", std::process::id()));
     let folders = [&args.class].into_iter().chain(&args.against).enumerate();
     let found = folders
         .map(|(at, dir)| unpacked(app, &app.here.join(dir), &scratch.join(at.to_string())))
         .collect::<Result<Vec<_>>>()
         .and_then(|all| {
+            for warning in similar::partners::warnings(&app.here.join(&args.class), &all[0])? {
+                eprintln!("warning: {warning}\n");
+            }
             let options = similar::corpus::Options {
                 checkpoints: app.checkpoints(),
+                assignment: assignment.clone(),
                 skips_untouched: true,
                 only_closest: args.json.is_none(),
                 progress: app.progress(),
@@ -259,10 +265,13 @@ fn similar(args: Similar, app: &App) -> Result<ExitCode> {
             names.join("; ")
         ));
     }
+    if let Some(folders) = assignment.describe() {
+        say(&format!("{folders}\n\n"));
+    }
     say(&similar::report::text_of_lists(&found.corpus, &lists, app.paint()));
     if let Some(file) = args.out {
         let file = app.here.join(file);
-        std::fs::write(&file, similar::page::render(&found.corpus, &lists))
+        std::fs::write(&file, similar::page::render(&found.corpus, &lists, &assignment))
             .with_context(|| format!("cannot write {}", file.display()))?;
     }
     if let Some(file) = args.json {

@@ -447,9 +447,11 @@ fn unpack(
         }
     }
     let mut partners = book.partners()?;
-    if partners.is_empty() {
-        // The folder may have been unpacked with a roster before.
-        partners = partners::read(folder)?;
+    // The folder may have been unpacked with a roster before, or have a typed list.
+    for group in partners::read(folder)? {
+        if !partners.contains(&group) {
+            partners.push(group);
+        }
     }
     partners.iter().for_each(|group| say(&format!("partners: {}\n", group.join(" + "))));
     partners::write(out, &partners)?;

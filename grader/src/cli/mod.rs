@@ -98,6 +98,9 @@ enum Command {
     Similar {
         #[command(flatten)]
         options: author::Similar,
+        /// Compare only the crates of these stages, separated by commas; `2` means all that begin with 2
+        #[arg(long, value_name = "STAGES", value_delimiter = ',')]
+        stages: Vec<String>,
         /// Leave out the solutions of this checkpoint for the students who took it; repeatable
         #[arg(long = "checkpoint", value_name = "STAGE")]
         checkpoints: Vec<String>,
@@ -224,6 +227,7 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
         guided: false,
         starts: false,
         checkpoints: Vec::new(),
+        stages: Vec::new(),
     };
     if let Some(version) = upgrade::finish(&app.workspace)? {
         let complete = format!(
@@ -271,8 +275,8 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
         Some(Command::Pack(pack)) => pack.run(&app),
         Some(Command::Bughunt(bughunt)) => bughunt.run(&app),
         Some(Command::Upgrade(upgrade)) => upgrade.run(&app),
-        Some(Command::Similar { options, checkpoints }) => {
-            run_tool(Tool::Similar(options), &App { checkpoints, ..app })
+        Some(Command::Similar { options, stages, checkpoints }) => {
+            run_tool(Tool::Similar(options), &App { checkpoints, stages, ..app })
         }
         Some(Command::Viva { options, checkpoints }) => {
             run_tool(Tool::Viva(options), &App { checkpoints, ..app })
@@ -303,9 +307,15 @@ pub struct App {
     guided: bool,
     starts: bool,
     checkpoints: Vec<String>,
+    stages: Vec<String>,
 }
 
 impl App {
+    /// Returns the stages after `--stages`, for `similar`.
+    pub fn stages(&self) -> &[String] {
+        &self.stages
+    }
+
     /// Returns the stages after `--checkpoint`, for `similar` and `viva`.
     pub fn checkpoints(&self) -> &[String] {
         &self.checkpoints

@@ -46,6 +46,8 @@ mod read_lines;
 mod resetting;
 mod running;
 mod similar;
+mod similar_assignment;
+mod similar_layout;
 mod similar_report;
 mod small_cases;
 mod start;

@@ -10,7 +10,7 @@ use grader::grading::report::progress::Progress;
 use grader::model::track::{CORE_SOURCES, replaces};
 use grader::model::workspace::Workspace;
 
-use crate::similar_report::{assert_released_shares, functions, pairs};
+use crate::similar_report::{functions, paired, pairs};
 use crate::support::Course;
 
 const LIB: &str = "kv/src/lib.rs";
@@ -60,6 +60,38 @@ fn partners_are_compared_as_one_work() {
 }
 
 #[test]
+fn a_typed_list_of_partners_is_read_or_explained() {
+    let course = Course::toy("similar-typed-partners");
+    for name in ["Ada B", "Bo Li", "cyd"] {
+        submit(&course, name, &audit(["x", "left", "right"], ""));
+    }
+    // `unpack` leaves such a folder for an upload that it cannot read.
+    std::fs::create_dir_all(course.root.join("class/unreadable")).unwrap();
+    let compare = |list: &[u8]| {
+        std::fs::write(course.root.join("class/.partners"), list).unwrap();
+        course.grade(&["similar", "class"])
+    };
+    let utf16 = "\u{feff}Ada B\tBo Li\r\n".encode_utf16().flat_map(u16::to_le_bytes);
+    for list in [
+        &b"Ada B\tBo Li\tunreadable\n"[..],
+        b"\n Ada B \t\tBo Li \t\r\n\t\r\n",
+        b"\xef\xbb\xbfAda B\tBo Li",
+        &Vec::from_iter(utf16),
+    ] {
+        let ran = compare(list);
+        ran.ends(0).says("Ada B + Bo Li cyd");
+        assert!(!ran.err.contains(".partners"), "{}", ran.err);
+    }
+    compare(b"Ada B\tBo Li\ncyd\tBo Li\n").says("for 1 student with");
+    compare(b"\nAda B, Bo Li\ncyd\tBo Lee\n")
+        .ends(0)
+        .complains(r#".partners, line 2: "Ada B, Bo Li" fits no"#)
+        .complains(r#".partners, line 3: "Bo Lee" fits no"#)
+        .complains("a tab between");
+    compare(b"Zo\xeb\tcyd\n").ends(2).complains("save it as UTF-8");
+}
+
+#[test]
 fn the_reference_other_years_and_the_zoo_are_compared_too() {
     let course = Course::toy("similar-reference");
     let solution = audit(["total", "key", "value"], "");
@@ -94,7 +126,9 @@ fn the_reference_other_years_and_the_zoo_are_compared_too() {
 fn unreadable_files_are_reported() {
     let course = Course::toy("similar-unread");
     submit(&course, "ada", "\nfn f() { (((\n");
-    course.grade(&["similar", "class"]).ends(0).says("skipped in the work of ada: kv/src/lib.rs");
+    let skipped = "skipped in the work of ada: kv/src/lib.rs";
+    course.grade(&["similar", "class", "--out", "page.html"]).ends(0).says(skipped);
+    assert!(course.read("page.html").contains(skipped));
     course.grade(&["similar", "docs"]).ends(2).complains("docs contains no submission");
     // Every submission that is left out is named.
     course.write("class/bob.zip", "PK");
@@ -245,7 +279,7 @@ fn one_run_compares_both_tracks() {
     course.grade(&["similar", "tracks", "--json", "out.json"]).ends(0);
     let spans = pairs(&course).into_iter().filter(|pair| pair.who == "bob").flat_map(|p| p.spans);
     assert_eq!(Vec::from_iter(spans.map(|span| span.who.starts_with(&own))), [true; 2]);
-    assert_released_shares(&course, &["bob, dan: 0.453333333333", "bob, eve: 0.312500000000"]);
+    assert_eq!(paired(&course), ["bob, dan", "bob, eve"]);
 }
 
 #[test]

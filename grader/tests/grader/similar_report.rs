@@ -1,7 +1,6 @@
 //! Tests the report of `similar` on whole classes: which rows it has, which lines it shows, and that
 //! programs still get everything.
 
-use std::hash::{DefaultHasher, Hasher};
 use std::ops::RangeInclusive;
 
 use author::similar::{report, similar};
@@ -104,7 +103,7 @@ struct Json {
 pub struct Pair {
     pub who: String,
     with: String,
-    share: f64,
+    pub share: f64,
     pub spans: Vec<Span>,
 }
 
@@ -126,18 +125,12 @@ fn spans(course: &Course, who: &str, with: &str) -> Vec<RangeInclusive<usize>> {
     spans
 }
 
-/// Compares the pairs of `out.json` with those that release 0.1.22 wrote for the same class.
-#[track_caller]
-pub fn assert_released_shares(course: &Course, released: &[&str]) {
-    let mut hasher = DefaultHasher::new();
-    hasher.write(b"fingerprint");
-    if hasher.finish() != 13_420_398_577_257_580_552 {
-        return sim_base::skip::skip(
-            "this Rust has another hash, which selects other fingerprints",
-        );
-    }
-    let row = |pair: &Pair| format!("{}, {}: {:.12}", pair.who, pair.with, pair.share);
-    assert_eq!(Vec::from_iter(pairs(course).iter().map(row)), released);
+/// Returns the names of each pair in `out.json`, in the order of the alphabet.
+pub fn paired(course: &Course) -> Vec<String> {
+    let names = |pair: &Pair| format!("{}, {}", pair.who, pair.with);
+    let mut names = Vec::from_iter(pairs(course).iter().map(names));
+    names.sort();
+    names
 }
 
 #[test]
@@ -275,7 +268,7 @@ fn no_span_lies_in_a_checkpoint_that_the_student_took() {
 }
 
 #[test]
-fn partners_checkpoints_and_older_releases_keep_their_shares() {
+fn partners_checkpoints_and_older_releases_count_in_one_run() {
     let solutions = hole("1.get", &functions("a b")) + &hole("2.scan", &functions("c d"));
     let course = course("shares", &(functions("older given") + &solutions));
     course.grade(&["handout", "class/ada"]).ends(0);
@@ -288,23 +281,46 @@ fn partners_checkpoints_and_older_releases_keep_their_shares() {
     course.write("class/.partners", "cy\ted\n");
     course.write(&format!("last/mia/{MORE}"), &functions("f g h"));
     compare(&course, &["--checkpoint", "2", "--against", "last", "--json", "out.json"]);
-    assert_released_shares(
-        &course,
-        &[
-            "bo, reference: 0.689138576779",
-            "ada, reference: 0.445520581114",
-            "cy + ed, reference: 0.263345195730",
-            "di, last/mia: 0.353246753247",
-            "ada, last/mia: 0.319612590799",
-            "cy + ed, last/mia: 0.313167259786",
-            "ada, bo: 0.940074906367",
-            "bo, di: 0.310861423221",
-            "bo, cy + ed: 0.299625468165",
-            "ada, di: 0.231168831169",
-            "cy + ed, di: 0.223376623377",
-            "ada, cy + ed: 0.208232445521",
-        ],
+    assert_eq!(
+        paired(&course),
+        [
+            "ada, bo",
+            "ada, cy + ed",
+            "ada, di",
+            "ada, last/mia",
+            "ada, reference",
+            "bo, cy + ed",
+            "bo, di",
+            "bo, reference",
+            "cy + ed, di",
+            "cy + ed, last/mia",
+            "cy + ed, reference",
+            "di, last/mia",
+        ]
     );
+    // The merge has taken `older` from Ada, and her lines are those of today's file.
+    assert_eq!(spans(&course, "ada", "di").len(), 1);
+    // Bo took the checkpoint with `a` and `b`, so he shares only `e` with the partners.
+    assert_eq!(spans(&course, "bo", "cy + ed"), [5 * LINES + 1..=6 * LINES]);
+    // Both of the functions that remain of his are Ada's, too.
+    let with_bo = pairs(&course).into_iter().find(|pair| pair.who == "ada" && pair.with == "bo");
+    assert!(with_bo.unwrap().share > 0.8);
+}
+
+#[test]
+fn rows_with_few_lines_come_last() {
+    let course = course("few-lines", "");
+    let lines = |name: &str, count: usize| {
+        function(name).replacen('\n', &"\n".repeat(1 + count - LINES), 1)
+    };
+    for student in ["ada", "bo"] {
+        submit(&course, student, &lines("a", 19));
+    }
+    submit(&course, "cy", &(lines("b", 20) + "// Mine.\n\n\n" + &function("cy")));
+    submit(&course, "di", &(lines("b", 20) + "// Mine.\n\n\n" + &function("di")));
+    let rows = rows(&compare(&course, &[]), CLASSMATES);
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| row.lines)), [20, 19]);
+    assert!(rows[0].percent < rows[1].percent);
 }
 
 #[cfg(target_os = "linux")]

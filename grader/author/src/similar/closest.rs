@@ -13,10 +13,14 @@ use super::compare::{Comparison, Pair, WORTH};
 use super::cores;
 use super::corpus::Kind;
 
+/// Rows with fewer common lines come last. Beginners who have written the same short function have
+/// 100% in common, and would push a real copy off the terminal.
+const MIN_TELLING_LINES: usize = 20;
+
 /// The closest matches among the works of one kind.
 pub(crate) struct List {
     pub kind: Kind,
-    /// The rows, sorted by share, then by common lines and name.
+    /// The rows, sorted by share, then by common lines and name. Those with few lines come last.
     pub rows: Vec<Row>,
     /// The number of students who have code of their own.
     pub students: usize,
@@ -65,6 +69,7 @@ fn list(comparison: &Comparison<'_>, kind: Kind) -> List {
     });
     // The class is sorted by name, and this sort keeps the order of equal rows.
     rows.sort_by(|a, b| b.pair.share.total_cmp(&a.pair.share).then(b.lines.cmp(&a.lines)));
+    rows.sort_by_key(|row| row.lines < MIN_TELLING_LINES);
     let shares: Vec<f64> = matches.iter().flatten().map(|found| found.share).collect();
     List { kind, rows, students: shares.len(), median: median(shares) }
 }

@@ -14,6 +14,7 @@ use grader::model::track;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 
+use super::assignment::Assignment;
 use super::handed::Handed;
 use super::own::OwnCode;
 use super::tokens::{Token, names, tokens};
@@ -176,6 +177,7 @@ pub fn read(
 pub(crate) struct Options<'a> {
     /// The checkpoints that are left out for the students who took them.
     pub checkpoints: &'a [String],
+    pub assignment: Assignment,
     /// True if a file that equals the starter's gets neither text nor tokens. It has no fingerprint
     /// anyway, and most files of a work are such files.
     pub skips_untouched: bool,
@@ -225,7 +227,7 @@ pub(super) fn with_options(
     others: &[std::path::PathBuf],
     options: &Options<'_>,
 ) -> Result<Reading> {
-    let Options { checkpoints, skips_untouched, only_closest, progress } = options;
+    let Options { checkpoints, assignment, skips_untouched, only_closest, progress } = options;
     let folders: Vec<String> = workspace.student_folders(course)?.into_values().collect();
     let (found, left_out) = members(class, &folders)?;
     progress.phase("finding the tracks", found.len());
@@ -256,6 +258,8 @@ pub(super) fn with_options(
         );
     }
     let reduce = |mut work: Work| {
+        // Not earlier, because only the whole work shows who took a checkpoint.
+        assignment.limit(&mut work);
         let own = OwnCode::of(&work);
         if *only_closest {
             work.sources.iter_mut().for_each(|source| source.tokens = Vec::new());
@@ -290,10 +294,11 @@ pub(super) fn with_options(
         }
     }
     progress.phase("comparing", 0);
-    let solution = starter.work("reference".into(), Kind::Reference, &reference);
+    let mut solution = starter.work("reference".into(), Kind::Reference, &reference);
     if !only_closest {
         reading.corpus.mistakes = mistakes(workspace, &reference, &starter, &solution)?;
     }
+    assignment.limit(&mut solution);
     let own = OwnCode::of(&solution);
     reading.add((solution, own));
     Ok(reading)

@@ -6,6 +6,7 @@
 //! starter is removed. [Winnowing](winnow) selects some fingerprints of the rest. A fingerprint
 //! that most of the class has [counts less](compare). [`partners`] may share code, so their
 //! submissions form one work. Checkpoints are removed only for the students who were [`handed`] them.
+//! With `--stages`, only the crates of one [`assignment`] count.
 //!
 //! The [`report`] lists each student's [`closest`] matches. Its [`page`] shows their common lines,
 //! the [`spans`], which lie in the students' [`own`] code.
@@ -19,6 +20,7 @@
 //! One compares syntax trees, which detects reordered statements (MOSS and JPlag do this). The
 //! other examines the history of a student's commits (course platforms do this).
 
+pub(crate) mod assignment;
 mod closest;
 pub mod compare;
 mod cores;

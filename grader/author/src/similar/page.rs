@@ -4,9 +4,10 @@ use std::fmt::Write as _;
 
 use grader::grading::report::html;
 
+use super::assignment::Assignment;
 use super::closest::{List, Row};
 use super::corpus::{Corpus, Work};
-use super::report::{NO_ROW, PROSE, left_out, median, percent, place, title};
+use super::report::{NO_ROW, PROSE, left_out, median, percent, place, skipped, title};
 
 /// The number of rows in each list whose code is shown.
 const MAX_ROWS_WITH_CODE: usize = 100;
@@ -15,15 +16,16 @@ const MAX_ROWS_WITH_CODE: usize = 100;
 const SPANS: usize = 12;
 
 /// Renders the page.
-pub(crate) fn render(corpus: &Corpus, lists: &[List]) -> String {
+pub(crate) fn render(corpus: &Corpus, lists: &[List], assignment: &Assignment) -> String {
     let mut page = String::from(HEAD);
     let _ = write!(
         page,
         "<h1>Submissions that share code</h1><p class=prose>{}</p>",
         html::text(PROSE)
     );
-    if let Some(left_out) = left_out(corpus, usize::MAX) {
-        let _ = write!(page, "<p class=prose>{}</p>", html::text(&left_out));
+    let limits = assignment.describe().into_iter().chain(skipped(corpus));
+    for limit in limits.chain(left_out(corpus, usize::MAX)) {
+        let _ = write!(page, "<p class=prose>{}</p>", html::text(&limit));
     }
     page += "<nav>";
     for (number, list) in lists.iter().enumerate() {

@@ -2,8 +2,11 @@
 //!
 //! `cargo grade class unpack --roster` writes it next to the students' folders. Each line has the
 //! folders of one group, separated by tabs. A group is compared as one work.
+//!
+//! Instructors also type lines. So spaces around a name, empty cells and a byte-order mark make no
+//! difference, lines with a common name are one group, and an unknown name gets a warning.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
@@ -20,25 +23,75 @@ const FILE: &str = ".partners";
 /// # Errors
 /// The list exists, but cannot be read.
 pub fn read(class: &Path) -> Result<Vec<Vec<String>>> {
+    let mut lines = lines(class)?;
+    lines.retain(|names| !names.is_empty());
+    Ok(lines)
+}
+
+/// Returns the names in each line of the list, also for lines without any.
+fn lines(class: &Path) -> Result<Vec<Vec<String>>> {
     let path = class.join(FILE);
-    let text = match fs::read_to_string(&path) {
-        Err(e) if e.kind() == ErrorKind::NotFound => String::new(),
-        text => text.with_context(|| format!("cannot read {}", path.display()))?,
+    let bytes = match fs::read(&path) {
+        Err(e) if e.kind() == ErrorKind::NotFound => Vec::new(),
+        bytes => bytes.with_context(|| format!("cannot read {}", path.display()))?,
     };
-    Ok(text.lines().map(|line| line.split('\t').map(str::to_owned).collect()).collect())
+    let text = decode(&bytes)
+        .with_context(|| format!("cannot read {} as text; save it as UTF-8", path.display()))?;
+    let names = |line: &str| {
+        line.split('\t').map(str::trim).filter(|name| !name.is_empty()).map(String::from).collect()
+    };
+    Ok(text.trim_start_matches('\u{feff}').lines().map(names).collect())
+}
+
+/// Decodes UTF-8, or the UTF-16 in which Excel and PowerShell save text with tabs.
+fn decode(bytes: &[u8]) -> Option<String> {
+    if !bytes.starts_with(&[0xff, 0xfe]) {
+        return String::from_utf8(bytes.to_vec()).ok();
+    }
+    let units = bytes.as_chunks().0.iter().map(|&unit| u16::from_le_bytes(unit));
+    char::decode_utf16(units).map(Result::ok).collect()
+}
+
+/// Returns a warning for each name in the list of `class` that fits no folder in `unpacked`. That is
+/// the same folder, or its unpacked copy.
+///
+/// A folder without sources fits, too: `unpack` also names partners whose upload it cannot read.
+pub(crate) fn warnings(class: &Path, unpacked: &Path) -> Result<Vec<String>> {
+    let entries = fs::read_dir(unpacked)
+        .with_context(|| format!("the folder {} cannot be read", unpacked.display()))?;
+    let folders = entries.flatten().filter(|entry| entry.path().is_dir());
+    let folders: BTreeSet<String> =
+        folders.map(|entry| entry.file_name().to_string_lossy().trim().to_owned()).collect();
+    let mut warnings = Vec::new();
+    for (number, names) in (1..).zip(lines(class)?) {
+        for name in names.iter().filter(|name| !folders.contains(*name)) {
+            warnings.push(format!(
+                "{}, line {number}: {name:?} fits no student's folder, so it is ignored. Write the \
+                 names of the unpacked folders, with a tab between two names.",
+                class.join(FILE).display()
+            ));
+        }
+    }
+    Ok(warnings)
 }
 
 /// Sorts the submissions of a class into groups, in the order of their first members. A student
 /// without partners is a group of one.
 pub(super) fn groups<'a>(class: &Path, members: &'a [Member]) -> Result<Vec<Vec<&'a Member>>> {
-    let lines = read(class)?;
+    let mut teams: Vec<BTreeSet<String>> = Vec::new();
+    for line in read(class)? {
+        let mut team = BTreeSet::from_iter(line);
+        let overlapping = Vec::from_iter(teams.extract_if(.., |other| !other.is_disjoint(&team)));
+        team.extend(overlapping.into_iter().flatten());
+        teams.push(team);
+    }
     let mut groups: Vec<Vec<&Member>> = Vec::new();
-    // The index of each line's group, once its first member is found.
+    // The index of each team's group, once its first member is found.
     let mut begun = BTreeMap::new();
     for member in members {
-        let line = lines.iter().position(|names| names.contains(&member.0));
+        let team = teams.iter().position(|names| names.contains(member.0.trim()));
         let next = groups.len();
-        match line.and_then(|line| groups.get_mut(*begun.entry(line).or_insert(next))) {
+        match team.and_then(|team| groups.get_mut(*begun.entry(team).or_insert(next))) {
             Some(group) => group.push(member),
             None => groups.push(vec![member]),
         }

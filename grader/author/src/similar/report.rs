@@ -11,6 +11,7 @@ use grader::student::list::count;
 use serde::Serialize;
 
 use super::Similar;
+use super::assignment::Assignment;
 use super::closest::{self, List};
 use super::compare::{Comparison, Pair};
 use super::corpus::{Corpus, Kind, Work};
@@ -29,18 +30,18 @@ const MAX_NAME_COLUMNS: usize = 40;
 
 /// An explanation of the numbers and their limits. Every report contains it.
 pub const PROSE: &str = "\
-The share is the part of a work's own code that is also in the other work, in the same order. Names of variables make \
+The share is the part of a work's own code that is also in the other work. Names of variables and the layout make \
 no difference. Code of the starter does not count, and code that most of the class has counts little. A high share \
-means that two texts have a common origin. It does not show which text came first, whether both come from a third \
+suggests that two texts have a common origin. It does not show which text came first, whether both come from a third \
 one, or whether the two students were allowed to work together. A low share proves nothing: code that was rewritten \
-thoroughly is not found. Read the lines before you speak with a student, and ask the student to explain the code \
-(`cargo grade viva`).";
+thoroughly is not found. Permitted partners hide each other's next match, until the file `.partners` names them. \
+Read the lines before you speak with a student, and ask the student to explain the code (`cargo grade viva`).";
 
 /// The text of an empty list.
 pub(super) const NO_ROW: &str = "no pair shares enough code to be reported";
 
 /// Renders each student's closest match as text: among classmates, among the other works, and with
-/// the reference. Each list is sorted by share.
+/// the reference. Each list is sorted by share, and rows with few common lines come last.
 pub fn text(found: &Similar, paint: Paint) -> String {
     text_of_lists(&found.corpus, &lists(found), paint)
 }
@@ -52,9 +53,8 @@ pub(crate) fn text_of_lists(corpus: &Corpus, lists: &[List], paint: Paint) -> St
         format!("{title}\n{}\n{}", median(list), table(works, list, paint))
     };
     let mut text = Vec::from_iter(lists.iter().map(section)).join("\n");
-    for work in works.iter().filter(|w| !w.unread.is_empty()) {
-        let _ =
-            writeln!(text, "\nskipped in the work of {}: {}", work.name, work.unread.join("; "));
+    for skipped in skipped(corpus) {
+        let _ = writeln!(text, "\n{skipped}");
     }
     if let Some(left_out) = left_out(corpus, NAMES) {
         let _ = writeln!(text, "\n{left_out}");
@@ -116,6 +116,12 @@ fn table(works: &[Work], list: &List, paint: Paint) -> String {
         let _ = writeln!(text, "       {} more (--out shows all)", list.rows.len() - ROWS);
     }
     text
+}
+
+/// Returns a line for each work that has files which could not be read.
+pub(super) fn skipped(corpus: &Corpus) -> impl Iterator<Item = String> {
+    let works = corpus.works.iter().filter(|work| !work.unread.is_empty());
+    works.map(|work| format!("skipped in the work of {}: {}", work.name, work.unread.join("; ")))
 }
 
 /// Lists the entries that were not compared, with at most `most` names.
@@ -198,7 +204,7 @@ pub fn json(found: &Similar, file: &Path) -> Result<()> {
 
 /// Renders the page: the lists of [`text`] with all rows, followed by common lines side by side.
 pub fn page(found: &Similar) -> String {
-    super::page::render(&found.corpus, &lists(found))
+    super::page::render(&found.corpus, &lists(found), &Assignment::default())
 }
 
 /// Returns the closest matches, without the pairs that a program has removed from the result.

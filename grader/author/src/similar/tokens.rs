@@ -22,13 +22,16 @@ const NAME: &str = "_";
 /// student who copies a function can rename its variables and helpers, but not the names that the
 /// course uses.
 ///
+/// A formatter adds and removes commas, and inside of a function also semicolons and braces, so
+/// these are left out. A function keeps its outer braces, or its `;`, which show where it ends.
+///
 /// # Errors
 /// The text does not consist of Rust tokens, for example because a bracket or a quote is not
 /// closed. Such a file does not compile either.
 pub fn tokens(text: &str, given: &BTreeSet<String>) -> Result<Vec<Token>, String> {
     let stream: TokenStream = text.parse().map_err(|e| format!("{e}"))?;
     let mut found = Vec::new();
-    flatten(stream, given, &mut found);
+    flatten(stream, given, false, &mut found);
     Ok(found)
 }
 
@@ -52,41 +55,52 @@ pub fn names(text: &str) -> BTreeSet<String> {
     names
 }
 
-fn flatten(stream: TokenStream, given: &BTreeSet<String>, found: &mut Vec<Token>) {
-    let mut trees = stream.into_iter().peekable();
-    while let Some(tree) = trees.next() {
+/// The operators that count as one token. Longer ones come before their prefixes. `>>` is missing,
+/// because a formatter can put a line break between two closing brackets.
+const OPERATORS: [&str; 19] = [
+    "..=", "..", "::", "->", "=>", "==", "!=", "<=", ">=", "&&", "||", "+=", "-=", "*=", "/=",
+    "%=", "^=", "&=", "|=",
+];
+
+/// Adds the tokens of a stream. `in_function` is true inside a function's parameters or body.
+fn flatten(
+    stream: TokenStream,
+    given: &BTreeSet<String>,
+    in_function: bool,
+    found: &mut Vec<Token>,
+) {
+    let trees = Vec::from_iter(stream);
+    let mut rest = &trees[..];
+    // True between a `fn` of this stream and its body.
+    let mut in_signature = false;
+    while let [tree, after @ ..] = rest {
+        let here = std::mem::replace(&mut rest, after);
         match tree {
             // `#[..]` and `#![..]`. Doc comments also have this form.
             TokenTree::Punct(punct) if punct.as_char() == '#' => {
-                trees.next_if(|t| matches!(t, TokenTree::Punct(p) if p.as_char() == '!'));
-                let attribute = |t: &TokenTree| matches!(t, TokenTree::Group(g) if g.delimiter() == Delimiter::Bracket);
-                trees.next_if(attribute);
-            }
-            // Count `->`, `::` and `&&` as one token each.
-            TokenTree::Punct(punct) => {
-                let mut text = punct.as_char().to_string();
-                let (span, mut joint) = (punct.span(), punct.spacing() == Spacing::Joint);
-                while joint {
-                    let Some(TokenTree::Punct(next)) =
-                        trees.next_if(|t| matches!(t, TokenTree::Punct(_)))
-                    else {
-                        break;
-                    };
-                    text.push(next.as_char());
-                    joint = next.spacing() == Spacing::Joint;
+                if begins_with(rest, "!") {
+                    rest = &rest[1..];
                 }
-                push(found, text, span);
+                if is_group(rest.first(), Delimiter::Bracket) {
+                    rest = &rest[1..];
+                }
+            }
+            TokenTree::Punct(punct) => {
+                let operator = OPERATORS.iter().find(|operator| begins_with(here, operator));
+                let text = operator.map_or_else(|| punct.to_string(), ToString::to_string);
+                rest = &here[text.len()..];
+                in_signature &= text != ";";
+                let is_layout = text == "," || (text == ";" && in_function);
+                if !is_layout {
+                    push(found, text, punct.span());
+                }
             }
             TokenTree::Ident(name) => {
                 let text = name.to_string();
+                in_signature |= text == "fn";
                 let behind = found.last().is_some_and(|t| t.text == "." || t.text == "::");
-                let before = match trees.peek() {
-                    Some(TokenTree::Group(group)) => group.delimiter() == Delimiter::Parenthesis,
-                    Some(TokenTree::Punct(p)) => {
-                        p.as_char() == ':' && p.spacing() == Spacing::Joint
-                    }
-                    _ => false,
-                };
+                let before =
+                    is_group(rest.first(), Delimiter::Parenthesis) || begins_with(rest, "::");
                 let is_variable = !behind && !before && !text.starts_with(char::is_uppercase);
                 let known = is_keyword(&text) || (!is_variable && given.contains(&text));
                 push(found, if known { text } else { NAME.into() }, name.span());
@@ -100,16 +114,30 @@ fn flatten(stream: TokenStream, given: &BTreeSet<String>, found: &mut Vec<Token>
             TokenTree::Group(group) => {
                 let (open, close) = match group.delimiter() {
                     Delimiter::Parenthesis => ("(", ")"),
-                    Delimiter::Brace => ("{", "}"),
+                    Delimiter::Brace if !in_function => ("{", "}"),
                     Delimiter::Bracket => ("[", "]"),
-                    Delimiter::None => ("", ""),
+                    Delimiter::Brace | Delimiter::None => ("", ""),
                 };
                 push(found, open.into(), group.span_open());
-                flatten(group.stream(), given, found);
+                flatten(group.stream(), given, in_function || in_signature, found);
                 push(found, close.into(), group.span_close());
+                in_signature &= group.delimiter() != Delimiter::Brace;
             }
         }
     }
+}
+
+/// Returns true if the trees begin with this operator, without a space in it.
+fn begins_with(trees: &[TokenTree], operator: &str) -> bool {
+    operator.char_indices().all(|(at, sign)| {
+        let Some(TokenTree::Punct(punct)) = trees.get(at) else { return false };
+        let is_last = at + 1 == operator.len();
+        punct.as_char() == sign && (is_last || punct.spacing() == Spacing::Joint)
+    })
+}
+
+fn is_group(tree: Option<&TokenTree>, delimiter: Delimiter) -> bool {
+    matches!(tree, Some(TokenTree::Group(group)) if group.delimiter() == delimiter)
 }
 
 fn push(found: &mut Vec<Token>, text: String, span: Span) {

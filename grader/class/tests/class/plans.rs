@@ -175,6 +175,10 @@ fn groups_work_on_all_platforms() {
     let partners = "partners: Ada (ada@example.edu) + Bo (bo@example.edu)\n";
     class.run(&["unpack", "../in", "../one", "--roster", "../list.csv"]).ends(0).says(partners);
     class.run(&["unpack", "../one", "../two"]).ends(0).says(partners);
+    // A typed list counts beside the platform's.
+    class.write("in/.partners", "Bo (bo@example.edu) \tCy (cy@example.edu)\r\n");
+    let ran = class.run(&["unpack", "../in", "../three", "--roster", "../list.csv"]);
+    ran.ends(0).says(partners).says("partners: Bo (bo@example.edu) + Cy (cy@example.edu)\n");
 }
 
 #[test]

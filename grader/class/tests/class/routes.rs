@@ -224,3 +224,23 @@ fn work_arrives_the_same_on_every_route() {
     compared.ends(0).says("no pair shares enough code");
     assert!(compared.err.contains("or a merge fails: cy."), "{}", compared.err);
 }
+
+#[test]
+#[ignore = "it builds the programs of the real course; run `.ci/run track.routes`"]
+fn a_warning_about_partners_names_the_instructors_own_list() {
+    let class = TempDir::new().unwrap();
+    for student in ["Ada (ada)", "Bo (bo)"] {
+        let files = Files::from([(NEW_MODULE.into(), b"fn mine() {}".into())]);
+        tree::write(&class.path().join(student), &files).unwrap();
+    }
+    // `unpack` leaves this for an upload that it cannot read. `similar` then unpacks the class again.
+    fs::create_dir(class.path().join("Cy (cy)")).unwrap();
+    let list = class.path().join(".partners");
+    fs::write(&list, "Ada (ada)\tCy (cy)\n\nBo\tAda (ada)\n").unwrap();
+
+    let compared = grade(&clone().root, &["similar", class.path().to_str().unwrap()]);
+    compared.ends(0);
+    let warning = format!("warning: {}, line 3: \"Bo\" fits no", list.display());
+    assert!(compared.err.contains(&warning), "{}", compared.err);
+    assert_eq!(compared.err.matches(".partners").count(), 1, "{}", compared.err);
+}

@@ -80,6 +80,7 @@ struct Page {
     checkpoint: &'static str,
     plan: &'static str,
     grade: &'static str,
+    similar: &'static str,
     upload: &'static str,
     grade_with_conversations: &'static str,
     add_conversations: &'static str,
@@ -90,14 +91,16 @@ struct Page {
 impl Page {
     fn read() -> Self {
         let mut blocks = PAGE.split("```sh\n").skip(1).filter_map(|b| b.split("```").next());
-        // The toy course has no exams.
-        let mut next = || blocks.find(|block| !block.contains("grade exam")).unwrap();
+        // The toy course has no exams, and a test must not change the machine's Rust.
+        let is_followed = |block: &&str| !block.contains("grade exam") && !block.contains("rustup");
+        let mut next = || blocks.find(is_followed).unwrap();
         let page = Page {
             hand_out: next(),
             begin: next(),
             checkpoint: next(),
             plan: next(),
             grade: next(),
+            similar: next(),
             upload: next(),
             grade_with_conversations: next(),
             add_conversations: next(),
@@ -215,13 +218,14 @@ fn the_commands_of_the_page_lead_to_the_upload() {
     let Some(_alone) = can_make_rooms() else { return };
     let (page, class) = (Page::read(), semester());
     let begin = [page.hand_out, page.begin, STUDENTS].concat();
-    let grade = [EXPORT, LATE_DAYS, page.plan, page.grade].concat();
+    let grade = [EXPORT, LATE_DAYS, page.plan, page.grade, page.similar].concat();
     let forgetful = format!("{EXPORT}if {}then exit 1; fi\n", page.upload);
     let upload = [EXPORT, LATE_DAYS, page.upload].concat();
     let said = follow(&class, &[&begin, &grade, &forgetful, &upload, page.appeal]);
     assert!(said.contains("error: the roster lacks the `late days`"), "{said}");
     assert!(said.contains("identical to the earlier record"), "{said}");
     assert_upload(&class, 1, ["100.00", "45.00"]);
+    assert!(class.read("assignment-1/similar.html").contains("is compared: kv/src"));
 }
 
 #[test]

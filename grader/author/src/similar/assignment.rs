@@ -1,0 +1,58 @@
+//! Limits a comparison to the crates of one assignment.
+//!
+//! Students keep one workspace for the whole semester. A complete copy of its last project is only a
+//! fifth of such a work, and has a lower share than honest work on the earlier ones. The unit is a
+//! crate and not a hole, because students also write helpers and files of their own.
+
+use std::collections::BTreeSet;
+
+use anyhow::Result;
+use grader::model::course::Course;
+use grader::model::track;
+use grader::model::workspace::Workspace;
+
+use super::corpus::Work;
+
+/// The code that is compared. By default, that is all code.
+#[derive(Clone, Default)]
+pub(crate) struct Assignment {
+    /// The `src` folders, each with a slash at its end. Empty if all crates count.
+    folders: BTreeSet<String>,
+}
+
+impl Assignment {
+    /// Finds the crates in which these stages are written, on either track.
+    ///
+    /// # Errors
+    /// A name fits no stage, or a manifest cannot be read.
+    pub fn of(workspace: &Workspace, course: &Course, stages: &[String]) -> Result<Self> {
+        let mut folders = BTreeSet::new();
+        if stages.is_empty() {
+            return Ok(Assignment { folders });
+        }
+        let packages = workspace.student_folders(course)?;
+        for stage in course.select(stages)? {
+            folders.insert(format!("{}/src/", packages[&stage.package]));
+            if track::replaces(&stage.id) && workspace.root.join(track::FILE).is_file() {
+                folders.extend([track::CORE_SOURCES, track::OWN_SOURCES].map(String::from));
+            }
+        }
+        Ok(Assignment { folders })
+    }
+
+    /// Removes all other files from a work.
+    pub fn limit(&self, work: &mut Work) {
+        if self.folders.is_empty() {
+            return;
+        }
+        let is_inside = |path: &str| self.folders.iter().any(|folder| path.starts_with(folder));
+        work.sources.retain(|source| is_inside(&source.path));
+        work.unread.retain(|path_and_reason| is_inside(path_and_reason));
+    }
+
+    /// Returns the sentence that names the folders, unless all crates count.
+    pub fn describe(&self) -> Option<String> {
+        let folders = Vec::from_iter(self.folders.iter().map(|path| path.trim_end_matches('/')));
+        (!folders.is_empty()).then(|| format!("Only this code is compared: {}", folders.join(", ")))
+    }
+}
