@@ -66,8 +66,8 @@ pub(crate) fn warnings(class: &Path, unpacked: &Path) -> Result<Vec<String>> {
     for (number, names) in (1..).zip(lines(class)?) {
         for name in names.iter().filter(|name| !folders.contains(*name)) {
             warnings.push(format!(
-                "{}, line {number}: {name:?} fits no student's folder, so it is ignored. Write the \
-                 names of the unpacked folders, with a tab between two names.",
+                "{}, line {number}: {name:?} fits no folder, and is ignored.\n\
+                 Write the names of the unpacked folders, with a tab between two names.",
                 class.join(FILE).display()
             ));
         }
