@@ -86,8 +86,7 @@ fn flatten(
                 }
             }
             TokenTree::Punct(punct) => {
-                let operator = OPERATORS.iter().find(|operator| begins_with(here, operator));
-                let text = operator.map_or_else(|| punct.to_string(), ToString::to_string);
+                let text = operator(here).map_or_else(|| punct.as_char().into(), String::from);
                 rest = &here[text.len()..];
                 in_signature &= text != ";";
                 let is_layout = text == "," || (text == ";" && in_function);
@@ -127,13 +126,25 @@ fn flatten(
     }
 }
 
+/// Returns the operator of several signs with which the trees begin, if any.
+fn operator(trees: &[TokenTree]) -> Option<&'static str> {
+    // Most signs stand alone, and a class has millions of them.
+    let [TokenTree::Punct(first), TokenTree::Punct(_), ..] = trees else { return None };
+    if first.spacing() == Spacing::Alone {
+        return None;
+    }
+    let candidates = OPERATORS.iter().filter(|operator| operator.starts_with(first.as_char()));
+    candidates.copied().find(|operator| begins_with(trees, operator))
+}
+
 /// Returns true if the trees begin with this operator, without a space in it.
 fn begins_with(trees: &[TokenTree], operator: &str) -> bool {
-    operator.char_indices().all(|(at, sign)| {
-        let Some(TokenTree::Punct(punct)) = trees.get(at) else { return false };
-        let is_last = at + 1 == operator.len();
-        punct.as_char() == sign && (is_last || punct.spacing() == Spacing::Joint)
-    })
+    let [TokenTree::Punct(first), rest @ ..] = trees else { return false };
+    match operator.strip_prefix(first.as_char()) {
+        None => false,
+        Some("") => true,
+        Some(signs) => first.spacing() == Spacing::Joint && begins_with(rest, signs),
+    }
 }
 
 fn is_group(tree: Option<&TokenTree>, delimiter: Delimiter) -> bool {
