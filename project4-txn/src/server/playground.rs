@@ -250,15 +250,14 @@ impl Playground {
             "the scheduler gets no leader. If it had several members, it needs the folders of a \
              majority, and the same --pd-addr: restore them, or give --data an empty directory"
         })?;
-        loop {
+        let list = || {
             let request = GetAllStoresRequest { header: Some(pd.header()), ..Default::default() };
-            match pd.call(async |client| client.get_all_stores(request).await).await {
-                Ok(answer) => return Ok((pd, answer.stores)),
-                Err(error) if error.is(ErrorType::NotBootstrapped) => return Ok((pd, Vec::new())),
-                // The leader has changed.
-                Err(PdError::Failed(_)) => sleep(PD_RETRY_INTERVAL).await,
-                Err(error) => return Err(error.into()),
-            }
+            pd.call(async move |client| client.get_all_stores(request).await)
+        };
+        match until_answered(list).await {
+            Ok(answer) => Ok((pd, answer.stores)),
+            Err(error) if error.is(ErrorType::NotBootstrapped) => Ok((pd, Vec::new())),
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -463,9 +462,27 @@ fn replicas(store_count: usize) -> usize {
 
 async fn set_replicas(pd: &Pd, count: usize) -> Result<(), AnyError> {
     let cluster = Some(Cluster { id: pd.cluster(), max_peer_count: count.try_into()? });
-    let request = PutClusterConfigRequest { header: Some(pd.header()), cluster };
-    pd.call(async |client| client.put_cluster_config(request).await).await?;
+    let save = || {
+        let request = PutClusterConfigRequest { header: Some(pd.header()), cluster };
+        pd.call(async move |client| client.put_cluster_config(request).await)
+    };
+    until_answered(save).await?;
     Ok(())
+}
+
+/// Repeats a call until the scheduler answers or refuses it. Members that have just started may
+/// change their leader during any call.
+async fn until_answered<A, F>(mut call: impl FnMut() -> F) -> Result<A, PdError>
+where
+    F: Future<Output = Result<A, PdError>>,
+{
+    loop {
+        match call().await {
+            Err(PdError::Failed(_)) => {}
+            answer => return answer,
+        }
+        sleep(PD_RETRY_INTERVAL).await;
+    }
 }
 
 /// Waits until a running store stops by itself, and returns its id and the reason.
@@ -529,4 +546,23 @@ fn rename_flag(mut error: AnyError, servers: &str, ours: &'static str) -> AnyErr
         *flag = ours;
     }
     error
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::ready;
+
+    use tonic::Status;
+
+    use super::{PdError, until_answered};
+
+    #[tokio::test]
+    async fn a_call_is_repeated_after_a_change_of_leader_but_not_after_a_refusal() {
+        let not_leader = PdError::Failed(Status::unavailable("not leader"));
+        let refused = PdError::Refused(proto::pdpb::Error::default());
+        let mut answers = [Err(not_leader), Ok(1), Err(refused), Ok(2)].into_iter();
+        let mut call = || ready(answers.next().expect("an answer is left"));
+        assert!(matches!(until_answered(&mut call).await, Ok(1)));
+        assert!(matches!(until_answered(&mut call).await, Err(PdError::Refused(_))));
+    }
 }
