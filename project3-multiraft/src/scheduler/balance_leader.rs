@@ -10,7 +10,8 @@ use super::proposal::{Change, Kind, Proposal};
 /// Returns the best transfer, of [`Kind::Leader`]. Returns `None` only if no transfer is good.
 ///
 /// A good transfer is between two stores [`Board::in_service`], for a movable region, and to a peer
-/// that can lead. It makes the two stores' [`Board::leaders`] more even.
+/// that can lead. It makes the two stores' [`Board::leaders`] more even. There may be no store in
+/// service, and a region may have no such peer.
 ///
 /// The best one relieves the store with the most leaders, and goes to the region's store with the
 /// fewest. Ties are your choice.

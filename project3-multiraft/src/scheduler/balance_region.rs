@@ -20,6 +20,8 @@ use super::region::RegionInfo;
 ///   While one of its peers is pending, the others stay.
 /// - It is worth a snapshot: the source's score is still larger than the target's afterwards.
 ///
+/// Either list of stores can be empty, for example while all stores are silent.
+///
 /// The best one relieves the fullest store. Of that store's peers, a pending one is cheapest,
 /// because it needs a snapshot anyway. A leader costs most, because clients notice. The peer goes
 /// to the emptiest store that can have it. Ties are your choice.

@@ -8,7 +8,7 @@ use proto::metapb::PeerRole;
 use sim::failure::Outcome;
 
 use crate::harness::scheduler::cases::{Case, Choices, Decision, Health, Host, Scene};
-use crate::harness::scheduler::protocol::Change;
+use crate::harness::scheduler::protocol::{Change, Settings};
 use crate::harness::scheduler::world::{Pd, Shape, TAIL};
 
 /// A cluster in which one balancer may start one operator.
@@ -127,4 +127,19 @@ pub(super) fn hosts(choices: &mut Choices) -> Vec<Host> {
     let (at, host) = (choices.pick(&[0, 1, 2, 3, 4]), choices.pick(&unusual));
     hosts[at] = host;
     hosts
+}
+
+/// Returns a cluster in which few stores or none can take part: all but one have the same condition.
+pub(super) fn few_fit_stores(choices: &mut Choices, settings: Settings) -> Balance {
+    let conditions = [Host::UP, Host::BUSY, Host::SILENT, Host::LEAVING];
+    let mut hosts = vec![choices.pick(&conditions); 4];
+    let at = choices.pick(&[0, 3]);
+    hosts[at] = choices.pick(&conditions);
+    let region_count = choices.pick(&[0, 3]);
+
+    let mut case = Balance(Scene { settings, hosts, ..Scene::default() });
+    for _ in 0..region_count {
+        case.0.fill([1, 2, 3], 10);
+    }
+    case
 }

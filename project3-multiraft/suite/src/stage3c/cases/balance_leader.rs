@@ -2,7 +2,7 @@
 
 use sim::failure::Outcome;
 
-use super::balance::{Balance, Quirk, Shift, hosts};
+use super::balance::{Balance, Quirk, Shift, few_fit_stores, hosts};
 use crate::harness::scheduler::cases::{Check, Choices, Decision, Scene, check_all};
 use crate::harness::scheduler::protocol::{Scheduler, Settings};
 use crate::harness::scheduler::world::World;
@@ -131,13 +131,18 @@ fn two_regions_to_transfer(choices: &mut Choices) -> Balance {
     case
 }
 
-// graded: 3C after 3C.balance_leader, chapter-3c.md#balance, since 0.1.18
+fn few_stores_in_service(choices: &mut Choices) -> Balance {
+    few_fit_stores(choices, Settings { leader_schedule_limit: 1, ..Settings::default() })
+}
+
+// graded: 3C after 3C.balance_leader, chapter-3c.md#balance, since 0.1.25
 /// balance-leader keeps the contract of `balance_leader` in every small case.
 ///
 /// The test goes through five stores with different conditions and numbers of leaders. Two regions
-/// vary in their stores and leaders, and in what may keep a peer from leading.
+/// vary in their stores and leaders, and in what may keep a peer from leading. In further cases,
+/// only one store is in service, or none.
 ///
 /// Hint: the failure names the sentence. If the best store or peer does not fit, the next one may.
 fn every_small_transfer_keeps_the_contract(run: &mut World) -> Outcome {
-    check_all(run, &TRANSFERRING, &[two_regions_to_transfer])
+    check_all(run, &TRANSFERRING, &[two_regions_to_transfer, few_stores_in_service])
 }

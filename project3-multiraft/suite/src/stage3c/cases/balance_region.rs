@@ -2,7 +2,7 @@
 
 use sim::failure::Outcome;
 
-use super::balance::{Balance, Quirk, Shift, hosts};
+use super::balance::{Balance, Quirk, Shift, few_fit_stores, hosts};
 use crate::harness::scheduler::cases::{Check, Choices, Decision, Scene, check_all};
 use crate::harness::scheduler::protocol::{Scheduler, Settings};
 use crate::harness::scheduler::world::World;
@@ -168,14 +168,19 @@ fn two_regions_to_move(choices: &mut Choices) -> Balance {
     case
 }
 
-// graded: 3C after 3C.balance_region, chapter-3c.md#balance, since 0.1.18
+fn few_sources_and_targets(choices: &mut Choices) -> Balance {
+    few_fit_stores(choices, Settings { region_schedule_limit: 1, ..Settings::default() })
+}
+
+// graded: 3C after 3C.balance_region, chapter-3c.md#balance, since 0.1.25
 /// balance-region keeps the contract of `balance_region` in every small case.
 ///
 /// The test goes through five stores of different loads and conditions, under both policies. Two
-/// regions vary in their stores, leaders and sizes, and in what may keep them from moving.
+/// regions vary in their stores, leaders and sizes, and in what may keep them from moving. In
+/// further cases, no store is a source, or none is a target.
 ///
 /// Hint: the failure names the sentence. If its region has reported twice and your choice looks
 /// right, check that `accept` and `put` take over all of a new report.
 fn every_small_move_keeps_the_contract(run: &mut World) -> Outcome {
-    check_all(run, &MOVING, &[two_regions_to_move])
+    check_all(run, &MOVING, &[two_regions_to_move, few_sources_and_targets])
 }
