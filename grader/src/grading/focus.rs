@@ -8,14 +8,17 @@
 //! A stage that the run left out is *probed*: only its tests with a single seed run. These are
 //! quick, and their program is already built. A probe changes neither the table, the points nor the
 //! exit code. Other packages are not probed, because that would need another build.
+//! Since a probe earns nothing, the probes end when one of their tests is stuck.
 //!
-//! If a stage is slow, its explanation also appears on standard error as soon as it is certain.
+//! If a stage is slow, an [early](crate::grading::early) explanation appears on standard error.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
 
 use anyhow::{Context as _, Result};
 
 use crate::grading::determinism::{self, Earlier};
+use crate::grading::early::{PATIENCE, Topic};
 use crate::grading::finishes::Finishes;
 use crate::grading::grade::{self, Early, Graded, Options, Programs, Run};
 use crate::grading::passes::{Passes, Repeat};
@@ -56,13 +59,24 @@ pub fn grade(
     news: &dyn Fn(&str),
 ) -> Result<Focused> {
     let sources = results::checksum(workspace, course)?;
-    let failure = |report, programs: &Programs| {
+    let explain = |report: Report, topic, programs: &Programs| {
+        let probe = |report: &Report| {
+            let probes = progress.silent_part();
+            probes.cancel_at((!options.judge).then(|| Instant::now() + PATIENCE));
+            other_stage(workspace, course, report, programs, options, &probes, sources)
+        };
+        let text = grade::record(workspace, course, &report, sources).and_then(|()| {
+            let other = if matches!(topic, Topic::Failure) { probe(&report)? } else { None };
+            early_explanation(workspace, course, &other.unwrap_or(report), topic, options)
+        });
         // The same error ends the run when the stage is complete.
-        if let Ok(text) = early_explanation(workspace, course, report, programs, options, sources) {
+        if let Ok(text) = text
+            && !progress.is_cancelled()
+        {
             progress.interject(&text);
         }
     };
-    let early = (!progress.is_silent()).then_some(Early { failure: &failure, news });
+    let early = (!progress.is_silent()).then_some(Early { explain: &explain, news });
     let earlier = Earlier::load(workspace);
     let Run { graded, programs, unchanged } =
         grade::with_programs(workspace, course, options, progress, repeat, early, sources)?;
@@ -82,36 +96,41 @@ pub fn grade(
     Ok(Focused { graded, unchanged, other, warning })
 }
 
-/// Explains the first failure of an unfinished run. `hint` and `list` know of it afterwards, even
-/// if the student stops the run.
+/// Explains a test of an unfinished run, whose `report` is recorded. `hint` and `list` know of that
+/// test afterwards, even if the student stops the run.
 fn early_explanation(
     workspace: &Workspace,
     course: &Course,
-    report: Report,
-    programs: &Programs,
+    report: &Report,
+    topic: Topic,
     options: &Options,
-    sources: u32,
 ) -> Result<String> {
-    grade::record(workspace, course, &report, sources)?;
-    let other =
-        other_stage(workspace, course, &report, programs, options, &Progress::silent(), sources)?;
-    let report = other.unwrap_or(report);
-    let stage = report.first_open().context("no stage has failed")?;
-    let test = stage.first_failure().context("no test has failed")?;
+    let stage = report.stages.last().context("no stage has run")?;
+    let test = match topic {
+        Topic::Failure => stage.first_failure().context("no test has failed")?,
+        Topic::Stuck(at, _) => &stage.tests[at],
+    };
     let context = Context {
         course,
         holes: &Holes::find(workspace, course)?,
         docs: &BTreeMap::new(),
         paint: Paint::detect(!options.colours),
-        suspects: &lint::of_report(workspace, course, &report),
+        suspects: &lint::of_report(workspace, course, report),
         in_full: false,
     };
     let alone = StageReport { tests: vec![test.clone()], ..stage.clone() };
-    let text = context.failure(&report, &alone, test, failures::put_first(workspace, test));
-    Ok(format!(
-        "\n{text}\nYou can start on this failure. The other tests are still running, for the \
-         points; Ctrl-C stops them.\n\n"
-    ))
+    let has_hint = failures::put_first(workspace, test);
+    let (text, next) = match topic {
+        Topic::Failure => (
+            context.failure(report, &alone, test, has_hint),
+            "You can start on this failure. The other tests are still running",
+        ),
+        Topic::Stuck(_, pending) => (
+            context.pending(report, &alone, test, pending),
+            "You can start to look for the cause. The tests are still running",
+        ),
+    };
+    Ok(format!("\n{text}\n{next}, for the points; Ctrl-C stops them.\n\n"))
 }
 
 fn other_stage(
@@ -135,8 +154,16 @@ fn other_stage(
         let tests: Vec<&Test> = stage.tests.iter().filter(|test| test.seeds <= 1).collect();
         let mut found = grade::stage_report(stage, &tests, &carried);
         let scratch = &workspace.scratch();
-        StageRun { programs, runner: &runner, seed: options.seed, progress, early: None, scratch }
-            .run(&mut found, &tests);
+        StageRun {
+            programs,
+            runner: &runner,
+            seed: options.seed,
+            progress,
+            early: None,
+            is_probe: true,
+            scratch,
+        }
+        .run(&mut found, &tests);
         found
     };
     let mut later = false;
@@ -151,7 +178,7 @@ fn other_stage(
         let ran =
             report.stages.iter().find(|s| s.id == stage.id && s.standing() != Standing::NotRun);
         let found = ran.cloned().unwrap_or_else(|| probe(stage));
-        let directed = fails_a_directed_test(&found);
+        let directed = found.known_failure().is_some();
         let other = Report { stages: vec![found], partial: true, ..report.clone() };
         grade::record(workspace, course, &other, sources)?;
         if directed {
@@ -159,10 +186,6 @@ fn other_stage(
         }
     }
     Ok(None)
-}
-
-fn fails_a_directed_test(stage: &StageReport) -> bool {
-    stage.first_failure().is_some_and(|t| t.outcome.status == Status::Fail && !t.is_storm())
 }
 
 impl Focused {

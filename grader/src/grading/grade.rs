@@ -19,6 +19,7 @@ use sim_base::harness::former_names;
 
 use crate::grading::builds::Builds;
 use crate::grading::cargo_build::{Built, Wanted};
+use crate::grading::early::Topic;
 use crate::grading::failures;
 use crate::grading::finishes::Finishes;
 use crate::grading::focus;
@@ -156,8 +157,8 @@ pub fn first_failure(
 /// The functions that tell a waiting student what is certain before the run ends.
 #[derive(Clone, Copy)]
 pub(crate) struct Early<'a> {
-    /// Takes the report so far, and the programs of the stage whose failure is certain.
-    pub failure: &'a (dyn Fn(Report, &Programs) + Sync),
+    /// Takes the report so far, the topic in its last stage, and that stage's programs.
+    pub explain: &'a (dyn Fn(Report, Topic, &Programs) + Sync),
     /// Takes the text about a stage that has turned green.
     pub news: &'a dyn Fn(&str),
 }
@@ -241,18 +242,30 @@ pub(crate) fn with_programs(
             report.stages.push(found);
             continue;
         }
-        let tell = early.filter(|_| is_first_open).map(|Early { failure, .. }| {
-            |mut found| {
-                if !milestones::mark_unwritten(workspace, (course, stage), holes, &mut found) {
-                    let mut report = report.clone();
-                    report.stages.push(found);
-                    failure(report, &programs);
+        let tell = early.filter(|_| is_first_open).map(|Early { explain, .. }| {
+            |mut found, topic| {
+                let is_unwritten =
+                    milestones::mark_unwritten(workspace, (course, stage), holes, &mut found);
+                if is_unwritten && matches!(topic, Topic::Failure) {
+                    return false;
                 }
+                let mut report = report.clone();
+                report.stages.push(found);
+                explain(report, topic, &programs);
+                true
             }
         });
         let (early, seed) = (tell.as_ref().map(|tell| tell as _), options.seed);
-        StageRun { programs: &programs, runner: &runner, seed, progress, early, scratch }
-            .run(&mut found, tests);
+        StageRun {
+            programs: &programs,
+            runner: &runner,
+            seed,
+            progress,
+            early,
+            is_probe: false,
+            scratch,
+        }
+        .run(&mut found, tests);
         milestones::mark_unwritten(workspace, (course, stage), holes, &mut found);
         if let Some(stamp) = stamp
             && !progress.is_cancelled()

@@ -9,6 +9,7 @@
 //! files with old times.
 //!
 //! [`focus`] chooses the failure to explain, and [`failures`] remembers it for the hints.
+//! [`early`] chooses a test to explain while its stage still runs.
 //! [`determinism`] compares runs, and [`lint`] finds likely causes when they differ. [`last_call`]
 //! finds an endless or slow call, and [`milestones`] the unwritten parts of a student's own Raft.
 //! [`finishes`] says when a stage is done. [`report`] prints the table, the explanation and the
@@ -23,6 +24,7 @@ pub mod cargo_build;
 pub mod debugger;
 pub mod demo;
 pub(crate) mod determinism;
+mod early;
 pub(crate) mod failures;
 mod finishes;
 pub(crate) mod focus;

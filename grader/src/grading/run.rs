@@ -64,6 +64,18 @@ pub struct Runner {
     pub stop_at_red: bool,
 }
 
+/// What has become of a job.
+#[derive(Clone, Copy)]
+pub(crate) enum Event<'a> {
+    /// Its first run has taken this long so far, without waits for a core. This comes very often.
+    Runs(Duration),
+    /// Its first run has ended, or its second one has passed.
+    Ended(&'a Outcome),
+}
+
+/// Takes a job's position and an event.
+type Observer<'a> = &'a (dyn Fn(usize, Event<'_>) + Sync);
+
 /// The number of timed-out tests after which the others are skipped.
 pub const HANGING: usize = 4;
 
@@ -73,12 +85,12 @@ impl Runner {
         self.run_observed(jobs, progress, &|_, _| {})
     }
 
-    /// Like [`Runner::run`], but also passes each job's position and first outcome to `observe`.
+    /// Like [`Runner::run`], but also passes the events of all jobs to `observe`.
     pub(crate) fn run_observed(
         &self,
         jobs: &[Job],
         progress: &Progress,
-        observe: &(dyn Fn(usize, &Outcome) + Sync),
+        observe: Observer<'_>,
     ) -> Vec<Outcome> {
         let next = AtomicUsize::new(0);
         let hanging = AtomicUsize::new(0);
@@ -106,7 +118,8 @@ impl Runner {
                             return;
                         }
                         progress.begin(&job.test);
-                        let outcome = self.unless_cancelled(job, progress);
+                        let runs = |time| observe(at, Event::Runs(time));
+                        let outcome = self.unless_cancelled(job, progress, &runs);
                         if outcome.status == Status::Undecided || allocates_endlessly(job, &outcome)
                         {
                             hanging.fetch_add(1, Ordering::Relaxed);
@@ -115,7 +128,7 @@ impl Runner {
                             red.store(true, Ordering::Relaxed);
                         }
                         progress.end(&job.test);
-                        observe(at, &outcome);
+                        observe(at, Event::Ended(&outcome));
                         *lock(&outcomes[at]) = Some(outcome);
                     }
                 });
@@ -128,7 +141,7 @@ impl Runner {
         if self.stop_at_red && red.into_inner() {
             return outcomes;
         }
-        self.again_alone(jobs, &mut outcomes, progress);
+        self.again_alone(jobs, &mut outcomes, progress, observe);
         outcomes
     }
 
@@ -152,21 +165,30 @@ impl Runner {
     /// Runs undecided tests again, one at a time, because a busy machine can make tests reach their
     /// time limit. Also runs the tests that were skipped because of them. If two of these runs are
     /// undecided again, the remaining ones are not repeated.
-    fn again_alone(&self, jobs: &[Job], outcomes: &mut [Outcome], progress: &Progress) {
+    fn again_alone(
+        &self,
+        jobs: &[Job],
+        outcomes: &mut [Outcome],
+        progress: &Progress,
+        observe: Observer<'_>,
+    ) {
         // A busy machine makes no test run out of memory.
         let certain = jobs.iter().zip(&*outcomes).filter(|(job, it)| allocates_endlessly(job, it));
         if self.give_up && certain.count() >= HANGING {
             return;
         }
         let mut in_vain = 0;
-        for (job, outcome) in jobs.iter().zip(outcomes) {
+        for (at, (job, outcome)) in jobs.iter().zip(outcomes).enumerate() {
             let is_open = matches!(outcome.status, Status::Undecided | Status::NotRun);
             if !is_open || (self.give_up && in_vain == 2) {
                 continue;
             }
             progress.begin(&job.test);
-            *outcome = self.unless_cancelled(job, progress);
+            *outcome = self.unless_cancelled(job, progress, &|_| {});
             progress.end(&job.test);
+            if outcome.status == Status::Pass {
+                observe(at, Event::Ended(outcome));
+            }
             if outcome.status == Status::Undecided || allocates_endlessly(job, outcome) {
                 in_vain += 1;
             }
@@ -178,10 +200,14 @@ impl Runner {
         self.until(job, &mut |_| false)
     }
 
-    /// Runs one test, which counts as not run if `progress` is cancelled.
-    pub(crate) fn unless_cancelled(&self, job: &Job, progress: &Progress) -> Outcome {
+    /// Runs one test, which counts as not run if `progress` is cancelled. `runs` gets its time so far.
+    fn unless_cancelled(&self, job: &Job, progress: &Progress, runs: &dyn Fn(Duration)) -> Outcome {
         let stop = || progress.is_cancelled();
-        let outcome = (!stop()).then(|| self.until(job, &mut |_| stop()));
+        let mut look = |time| {
+            runs(time);
+            stop()
+        };
+        let outcome = (!stop()).then(|| self.until(job, &mut look));
         outcome.filter(|_| !stop()).unwrap_or_else(Outcome::not_run)
     }
 

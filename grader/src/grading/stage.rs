@@ -1,28 +1,23 @@
 //! Runs the tests of one stage, and completes the failure that the student will read.
 //!
 //! All tests run, because each earns points. But a mistake can make the later tests very slow. So
-//! a second thread follows the outcomes, and reports the first failure as soon as it is certain.
+//! a second thread follows the outcomes, and explains one test [early](crate::grading::early).
 
 use std::collections::BTreeSet;
 use std::mem;
 use std::path::Path;
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::grading::early::{Follower, News, PATIENCE, Tell};
 use crate::grading::grade::{Programs, seeds};
 use crate::grading::last_call;
+use crate::grading::report::StageReport;
 use crate::grading::report::progress::Progress;
-use crate::grading::report::{StageReport, TestReport};
-use crate::grading::run::{Job, Runner};
+use crate::grading::run::{Event, Job, Runner};
 use crate::grading::verdict::{Outcome, Status, World};
 use crate::model::course::Test;
-
-/// A stage that ends within this time needs no early explanation.
-const PATIENCE: Duration = Duration::from_secs(3);
-
-/// Takes the report of a stage that is still running, once its first failure is certain.
-pub(crate) type Early<'a> = &'a (dyn Fn(StageReport) + Sync);
 
 /// The programs and settings for the tests of one stage.
 pub(crate) struct StageRun<'a> {
@@ -31,7 +26,9 @@ pub(crate) struct StageRun<'a> {
     /// A seed that replaces the public ones.
     pub seed: Option<u64>,
     pub progress: &'a Progress,
-    pub early: Option<Early<'a>>,
+    pub early: Option<Tell<'a>>,
+    /// True if the tests earn no points. The first stuck one then cancels `progress`.
+    pub is_probe: bool,
     /// The folder for temporary files.
     pub scratch: &'a Path,
 }
@@ -45,12 +42,26 @@ impl StageRun<'_> {
         let jobs: Vec<Job> = tests.iter().map(|test| Job { brief: true, ..job(test) }).collect();
         let outcomes = thread::scope(|scope| {
             let (sender, receiver) = mpsc::channel();
-            if let Some(early) = self.early {
-                let (found, jobs) = (found.clone(), &jobs);
-                scope.spawn(move || self.until_certain(found, jobs, &receiver).map(early));
+            if let Some(tell) = self.early {
+                let follower = Follower::new(self, &jobs, found.clone(), receiver);
+                scope.spawn(move || follower.follow(tell));
             }
-            // Nothing listens after the early explanation, or without one.
-            let observe = |at, outcome: &Outcome| drop(sender.send((at, outcome.clone())));
+            let observe = |at: usize, event: Event<'_>| {
+                // With `--seed`, the job of a storm has only one seed, too.
+                let is_story = tests[at].seeds <= 1 && found.tests[at].is_directed();
+                let (outcome, is_late) = match event {
+                    Event::Runs(time) => (None, is_story && time >= PATIENCE),
+                    Event::Ended(outcome) => (Some(outcome.clone()), outcome.is_out_of_time()),
+                };
+                let is_stuck = is_late && self.programs.judge.is_none();
+                if is_stuck && self.is_probe {
+                    self.progress.cancel();
+                }
+                if is_stuck || outcome.is_some() {
+                    // Nothing listens after the early explanation, or without one.
+                    let _ = sender.send(News { at, outcome, is_stuck });
+                }
+            };
             self.runner.run_observed(&jobs, self.progress, &observe)
         });
         for (test, outcome) in found.tests.iter_mut().zip(outcomes) {
@@ -59,57 +70,39 @@ impl StageRun<'_> {
         // A storm that fails early looks small until its second run returns a schedule. Another
         // test may then come first.
         let mut repeated = BTreeSet::new();
-        while let Some(first) = job_of(&jobs, found.first_failure())
-            && repeated.insert(&first.test)
+        while let Some(first) = found.first_failure()
+            && let Some(at) = jobs.iter().position(|job| job.test == first.name)
+            && repeated.insert(at)
         {
-            self.progress.begin(&first.test);
-            self.in_full(found, first);
-            self.progress.end(&first.test);
+            self.progress.begin(&jobs[at].test);
+            self.in_full(&mut found.tests[at].outcome, &jobs[at], &mut |_| false);
+            self.progress.end(&jobs[at].test);
         }
         found.seconds = started.elapsed().as_secs_f64();
-    }
-
-    /// Collects outcomes until [`PATIENCE`] has passed and the first failure is certain. Returns
-    /// `None` if the stage ends before that.
-    fn until_certain(
-        &self,
-        mut found: StageReport,
-        jobs: &[Job],
-        outcomes: &Receiver<(usize, Outcome)>,
-    ) -> Option<StageReport> {
-        let started = Instant::now();
-        let mut repeated = BTreeSet::new();
-        let is_random = |test: &str| jobs.iter().any(|job| job.test == test && job.is_random());
-        loop {
-            match outcomes.recv_timeout(PATIENCE / 10) {
-                Ok((at, outcome)) => found.tests[at].outcome = outcome,
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return None,
-            }
-            while started.elapsed() >= PATIENCE
-                && let Some(first) = job_of(jobs, found.early_failure(is_random))
-            {
-                if !repeated.insert(&first.test) {
-                    return Some(found);
-                }
-                self.in_full(&mut found, first);
-            }
-        }
     }
 
     /// Repeats the test that the report will explain. This finds the shortest schedule that fails,
     /// or the call that never returns, and shows whether the run is deterministic. The verdict stays
     /// the same. After a long run, the explanation is replaced by the one that `cargo grade replay`
     /// would show: how the shortest schedule breaks the rule.
-    fn in_full(&self, found: &mut StageReport, job: &Job) {
-        let Some(test) = found.tests.iter_mut().find(|test| test.name == job.test) else { return };
-        let first = &mut test.outcome;
-        if last_call::never_returned(first) && !self.progress.is_cancelled() {
-            return last_call::add(first, job.clone(), self.runner, self.scratch);
+    ///
+    /// If `stop` returns true for the time of the second run, the `first` outcome stays as it is.
+    pub(super) fn in_full(
+        &self,
+        first: &mut Outcome,
+        job: &Job,
+        stop: &mut dyn FnMut(Duration) -> bool,
+    ) {
+        if self.progress.is_cancelled() {
+            return;
+        }
+        let stop = &mut |time| self.progress.is_cancelled() || stop(time);
+        if last_call::never_returned(first) {
+            return last_call::add(first, job.clone(), self.runner, self.scratch, stop);
         }
         let Some(seed) = first.seed.filter(|_| first.status == Status::Fail) else { return };
         let job = self.programs.job(&job.test, vec![seed]);
-        let again = self.runner.unless_cancelled(&job, self.progress);
+        let again = self.runner.until(&job, stop);
         if again.status == Status::Pass {
             first.world.deterministic = Some(false);
             first.world.differs = Some("The test passed when it ran again with this seed.".into());
@@ -125,9 +118,4 @@ impl StageRun<'_> {
             (first.world.deterministic, first.world.differs) = (Some(false), again.world.differs);
         }
     }
-}
-
-/// Returns the job of a test.
-fn job_of<'a>(jobs: &'a [Job], test: Option<&TestReport>) -> Option<&'a Job> {
-    jobs.iter().find(|job| test.is_some_and(|test| test.name == job.test))
 }

@@ -143,7 +143,16 @@ pub fn tries_every_case(test: &str) -> bool {
 /// The beginning of the failure of a test that has reached its limit of memory.
 const OUT_OF_MEMORY: &str = "the test process ran out of memory";
 
+/// The end of the reason of a test that has reached a time limit.
+const OR_SLOW: &str = "or it is slow";
+
 impl Outcome {
+    /// Returns true if the test has reached its time limit, or used up its processor time.
+    pub(crate) fn is_out_of_time(&self) -> bool {
+        let reason = if self.is_noisy() { self.facts.first() } else { Some(&self.broke) };
+        self.status == Status::Undecided && reason.is_some_and(|reason| reason.ends_with(OR_SLOW))
+    }
+
     pub(crate) fn is_out_of_memory(&self) -> bool {
         self.broke.starts_with(OUT_OF_MEMORY)
     }
@@ -294,7 +303,7 @@ fn by_end(finished: &Finished, asked: RunRequest<'_>) -> Outcome {
     let who = if asked.judge { "the judge" } else { "the test process" };
     if finished.timed_out {
         return undecided(format!(
-            "{who} was still running at the time limit of {} s; your code is in an endless loop or a deadlock, or it is slow",
+            "{who} was still running at the time limit of {} s; your code is in an endless loop or a deadlock, {OR_SLOW}",
             asked.backstop.as_secs()
         ));
     }
@@ -310,9 +319,9 @@ fn by_end(finished: &Finished, asked: RunRequest<'_>) -> Outcome {
         ));
     }
     match signal(finished) {
-        Some(24) => undecided(
-            "the test process used up its processor time; your code is in an endless loop, or it is slow".into(),
-        ),
+        Some(24) => undecided(format!(
+            "the test process used up its processor time; your code is in an endless loop, {OR_SLOW}"
+        )),
         _ if out_of_memory(finished) => fail(format!(
             "{OUT_OF_MEMORY}: the limit is {} MiB",
             asked.memory_mib

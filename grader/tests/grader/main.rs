@@ -34,6 +34,7 @@ mod given;
 mod guides;
 mod handouts;
 mod language;
+mod loops;
 mod manifests;
 mod pack;
 mod paper;

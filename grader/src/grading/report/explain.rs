@@ -32,6 +32,15 @@ pub struct Context<'a> {
     pub in_full: bool,
 }
 
+/// The reason why a test that is explained early has no verdict yet.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Pending {
+    /// Its first run has not ended.
+    Runs,
+    /// Its first run has reached the time limit.
+    RunsAgain,
+}
+
 /// The width of explanations in characters, unless the terminal is narrower. Wider paragraphs are
 /// hard to read.
 const WIDTH: usize = 96;
@@ -41,6 +50,12 @@ const NAMED: usize = 5;
 
 const NO_VERDICT: &str = "the test gave no verdict, even when it ran again alone. It counts neither \
     as passed nor as failed";
+
+const STILL_RUNS: &str =
+    "the test still runs, and has no verdict yet. That call is endless or slow";
+
+const RUNS_AGAIN: &str = "the test has no verdict yet. It will run again alone, unless other tests \
+    keep running out of time";
 
 const WHERE_THE_TIME_GOES: &str = "To see where the time goes, start the test in a debugger, press \
     Ctrl-C, and type bt. If the machine is slow or under a heavy load, raise the time limit with \
@@ -114,17 +129,57 @@ impl Context<'_> {
         } else {
             self.paint.bad(format!("failed: {}", test.name))
         };
-        let mut text = format!("{title}\n\n");
-        text += &self.row("rule", &test.rule);
-        text += &self.row(if undecided { "why" } else { "broke" }, &outcome.broke);
+        let means = match undecided {
+            false => String::new(),
+            true if outcome.is_noisy() => NO_VERDICT.to_owned(),
+            true => format!("{NO_VERDICT}. {WHERE_THE_TIME_GOES}"),
+        };
+        let mut text = format!("{title}\n\n{}", self.rows(report, stage, test, &means));
+        // After a panic, the panic message names the mistake. The hint would be about a different
+        // mistake.
+        let panicked = outcome.broke.starts_with("your code panicked");
+        let (task, with_hint) = (self.task(&test.name), self.long_form(&test.name));
+        text += if hint && !panicked { &with_hint } else { &task };
+        if !hint && !panicked && task != with_hint {
+            text += &self.paint.dim(format!(
+                "\n  A hint appears if this test fails again. To read it now:\n    cargo grade explain {}\n",
+                test.name
+            ));
+        }
+        text += &self.world(&outcome.world);
+        text += &self.output(&outcome.said);
+        text += &self.others(stage, test);
+        text
+    }
+
+    /// The explanation of a test that has no verdict yet. Its hint would be about another mistake.
+    pub(crate) fn pending(
+        &self,
+        report: &Report,
+        stage: &StageReport,
+        test: &TestReport,
+        pending: Pending,
+    ) -> String {
+        let (title, means) = match pending {
+            Pending::Runs => ("still running", STILL_RUNS),
+            Pending::RunsAgain => ("out of time", RUNS_AGAIN),
+        };
+        let mut text = self.paint.open(format!("{title}: {}", test.name)) + "\n\n";
+        text += &self.rows(report, stage, test, means);
+        text += &self.task(&test.name);
+        text + &self.output(&test.outcome.said)
+    }
+
+    /// The rows of a test that has not passed, from its rule to the step to read.
+    fn rows(&self, report: &Report, stage: &StageReport, test: &TestReport, means: &str) -> String {
+        let outcome = &test.outcome;
+        let label = if outcome.status == Status::Undecided { "why" } else { "broke" };
+        let mut text = self.row("rule", &test.rule);
+        text += &self.row(label, &outcome.broke);
         for fact in &outcome.facts {
             text += &self.row("fact", fact);
         }
-        if outcome.is_noisy() {
-            text += &self.row("means", NO_VERDICT);
-        } else if undecided {
-            text += &self.row("means", &format!("{NO_VERDICT}. {WHERE_THE_TIME_GOES}"));
-        }
+        text += &self.row("means", means);
         // Output can come from any hole, and a fault of the machine comes from none.
         let is_mistake = !outcome.is_noisy() && !outcome.is_machine_fault();
         let has_guess = is_mistake && !lint::is_about_determinism(&test.name);
@@ -149,26 +204,18 @@ impl Context<'_> {
         if track::replaces(&stage.id) && stage.failures().iter().all(is_storm) && is_storm(&test) {
             text += &self.command("short", "cargo grade play --explore");
         }
-        text += &self.links(&test.reading, &test.after, likely.first().copied());
-        // After a panic, the panic message names the mistake. The hint would be about a different
-        // mistake.
-        let panicked = outcome.broke.starts_with("your code panicked");
-        let (task, with_hint) = (self.task(&test.name), self.long_form(&test.name));
-        text += if hint && !panicked { &with_hint } else { &task };
-        if !hint && !panicked && task != with_hint {
-            text += &self.paint.dim(format!(
-                "\n  A hint appears if this test fails again. To read it now:\n    cargo grade explain {}\n",
-                test.name
-            ));
-        }
-        text += &self.world(&outcome.world);
-        if !outcome.said.is_empty() {
+        text + &self.links(&test.reading, &test.after, likely.first().copied())
+    }
+
+    /// The last lines that a test has printed.
+    fn output(&self, said: &str) -> String {
+        let mut text = String::new();
+        if !said.is_empty() {
             text += &self.paint.dim("\n  The last lines of its output:\n");
-            for line in outcome.said.lines() {
-                text += &self.paint.dim(format!("    {line}\n"));
-            }
         }
-        text += &self.others(stage, test);
+        for line in said.lines() {
+            text += &self.paint.dim(format!("    {line}\n"));
+        }
         text
     }
 

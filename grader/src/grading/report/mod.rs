@@ -263,12 +263,17 @@ impl StageReport {
         failures
     }
 
+    /// Returns the first failure so far, unless it is a storm or has no verdict.
+    pub(crate) fn known_failure(&self) -> Option<&TestReport> {
+        self.first_failure().filter(|test| test.outcome.status == Status::Fail && !test.is_storm())
+    }
+
     /// Returns the first failure, if no test that has yet to run is expected before it.
     ///
     /// A small case does not wait for the tests whose name `is_random`. They take most of the time,
     /// and come before it only if they fail too early to count as storms.
     pub(crate) fn early_failure(&self, is_random: impl Fn(&str) -> bool) -> Option<&TestReport> {
-        let first = self.first_failure()?;
+        let first = self.known_failure()?;
         let is_open = |test: &TestReport| test.outcome.status == Status::NotRun && !test.is_storm();
         let is_open_story = |test: &TestReport| is_open(test) && test.is_directed();
         let mut earlier = self.tests.iter().take_while(|test| test.name != first.name);
@@ -278,7 +283,7 @@ impl StageReport {
             let mut before = earlier.chain(self.tests.iter().filter(|test| test.is_directed()));
             before.any(|test| is_open(test) && !is_random(&test.name))
         };
-        (first.outcome.status == Status::Fail && !first.is_storm() && !waits).then_some(first)
+        (!waits).then_some(first)
     }
 }
 
@@ -289,7 +294,7 @@ impl TestReport {
     }
 
     /// Returns true if the test tells one story.
-    fn is_directed(&self) -> bool {
+    pub(crate) fn is_directed(&self) -> bool {
         !self.is_storm() && !verdict::tries_every_case(&self.name)
     }
 

@@ -26,8 +26,12 @@ pub struct Progress {
     shared: Option<Arc<Shared>>,
     drawer: Option<JoinHandle<()>>,
     /// The time from which the work counts as cancelled.
-    end: Mutex<Option<Instant>>,
+    end: Arc<End>,
+    /// That time for the larger work of which this is a part.
+    outer_end: Arc<End>,
 }
+
+type End = Mutex<Option<Instant>>;
 
 #[derive(Default)]
 struct Shared {
@@ -51,6 +55,13 @@ impl Progress {
         Self::default()
     }
 
+    /// Creates a silent line for a part of this work. Cancelling this work also cancels the part.
+    pub(crate) fn silent_part(&self) -> Self {
+        let mut part = Self::silent();
+        part.outer_end = Arc::clone(&self.end);
+        part
+    }
+
     /// Shows a line if standard error is a terminal. Otherwise prints plain lines during long work.
     pub fn detect(plain: bool) -> Self {
         let words = plain || !stderr().is_terminal() || !super::paint::enable_escape_codes();
@@ -72,7 +83,12 @@ impl Progress {
                 draw("");
             }
         });
-        Progress { shared: Some(shared), drawer: Some(drawer), end: Mutex::default() }
+        Progress {
+            shared: Some(shared),
+            drawer: Some(drawer),
+            end: Arc::default(),
+            outer_end: Arc::default(),
+        }
     }
 
     /// Starts a phase with `total` steps (0: unknown).
@@ -122,10 +138,11 @@ impl Progress {
     }
 
     pub fn is_cancelled(&self) -> bool {
-        self.end
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .is_some_and(|end| end <= Instant::now())
+        let has_come = |end: &End| {
+            let end = end.lock().unwrap_or_else(PoisonError::into_inner);
+            end.is_some_and(|end| end <= Instant::now())
+        };
+        has_come(&self.end) || has_come(&self.outer_end)
     }
 
     /// Returns true if the line shows nothing.
