@@ -28,7 +28,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{Watch, start_store_with_options};
 pub use folders::LostStore;
-use folders::Usage;
+use folders::{MAX_FOLDER_NUMBER, Usage};
 
 /// The maximum time for which the files of a stopped store stay in use.
 const FILE_RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -128,8 +128,9 @@ impl Playground {
     /// with a lost or corrupt folder stays down; see [`Playground::take_losses`].
     ///
     /// # Errors
-    /// All stores are lost, or another error of [`Scheduler::start`] or [`StoreServer::start`].
-    /// Everything that was already started is shut down.
+    /// All stores are lost, a store's folder cannot be read, two folders have the same store, or
+    /// another error of [`Scheduler::start`] or [`StoreServer::start`]. Everything that was already
+    /// started is shut down.
     pub async fn start(config: PlaygroundConfig, pages: Pages) -> Result<Playground, AnyError> {
         Self::start_with_status_addrs(config, pages, Vec::new()).await
     }
@@ -212,6 +213,7 @@ impl Playground {
     async fn open_all(&mut self, max_replicas: usize) -> Result<(), AnyError> {
         let (pd, listed) = self.listed_stores().await?;
         let used = folders::used(&self.config.data, &listed);
+        folders::check(&self.config.data, &used)?;
         self.folder_count = used.len().max(self.config.addrs.len());
         // Only the scheduler knows of lost folders after the highest one. Without their stores, it
         // might give up all copies but one.
@@ -416,6 +418,12 @@ impl Playground {
         if self.places.len() >= MAX_STORES {
             return Err(format!("cannot add a store: a playground has at most {MAX_STORES}"));
         }
+        // The next start would ignore the new folder.
+        if self.folder_count >= MAX_FOLDER_NUMBER {
+            return Err(format!(
+                "cannot add a store: store-{MAX_FOLDER_NUMBER} is the last folder of a playground"
+            ));
+        }
         self.require_leader().await?;
         let id = self.open(self.folder_count, None).await.map_err(|error| error.to_string())?;
         self.folder_count += 1;
@@ -506,6 +514,7 @@ async fn restart_store(
     of: &Settings,
     pages: fn(Watch) -> Router,
 ) -> Result<StoreServer, AnyError> {
+    folders::require_readable(&of.data)?;
     if let Some(lost) = LostStore::if_absent(id, &of.data) {
         return Err(lost.into());
     }

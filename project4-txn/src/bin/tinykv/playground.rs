@@ -22,7 +22,7 @@ use crate::{AnyError, dashboard, greeting};
 /// The options of the playground.
 #[derive(clap::Args)]
 pub struct Args {
-    /// The number of stores; a single store has no replication and no scheduler
+    /// The number of stores; one or two keep only one copy, and a single store has no scheduler
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     stores: u16,
 

@@ -19,13 +19,22 @@
 //! no region has a copy there, and it can start like a new one.
 //!
 //! A store that has joined from outside is listed, too, and looks like one with a missing folder.
+//!
+//! No store starts while two folders have the same id. The first one would start, even if it is the
+//! copy, and the scheduler would then refuse the other for good. A folder that cannot be read stops
+//! the start, too: its id is unknown, and its files may be whole.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use multiraft::raftstore::server::{has_store, stored_id};
 use proto::metapb::{Store, StoreState};
+
+/// The highest number of a store's folder. A larger one is part of another name, such as the year of
+/// a copy.
+pub(super) const MAX_FOLDER_NUMBER: usize = 255;
 
 /// A store of the cluster that cannot run, because its folder is lost or corrupt.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -71,10 +80,10 @@ pub(super) fn path(data: &Path, n: usize) -> PathBuf {
 
 /// Returns the highest number in a folder's name, or 0.
 pub(super) fn highest_number(data: &Path) -> usize {
-    // A larger number is part of another name, such as the date of a copy.
-    let number = |name: &str| name.strip_prefix("store-")?.parse::<u16>().ok();
+    let number = |name: &str| name.strip_prefix("store-")?.parse::<usize>().ok();
     let entries = fs::read_dir(data).into_iter().flatten().flatten();
-    entries.filter_map(|entry| number(entry.file_name().to_str()?)).max().map_or(0, usize::from)
+    let numbers = entries.filter_map(|entry| number(entry.file_name().to_str()?));
+    numbers.filter(|&number| number <= MAX_FOLDER_NUMBER).max().unwrap_or(0)
 }
 
 /// Returns the usage of each used folder. `listed` has the scheduler's stores, with tombstones.
@@ -95,4 +104,41 @@ pub(super) fn used(data: &Path, listed: &[Store]) -> Vec<Usage> {
         }
     };
     folders.iter().zip(named).map(usage).collect()
+}
+
+/// Checks the `used` folders before any store starts. Those of removed stores may contain anything.
+///
+/// # Errors
+/// A folder cannot be read, or two folders have the same id.
+pub(super) fn check(data: &Path, used: &[Usage]) -> Result<(), String> {
+    let mut by_id = BTreeMap::new();
+    for n in (0..used.len()).filter(|&n| used[n] != Usage::Retired) {
+        let folder = path(data, n);
+        require_readable(&folder)?;
+        let Some(id) = stored_id(&folder) else { continue };
+        if let Some(first) = by_id.insert(id, folder.clone()) {
+            return Err(format!(
+                "the folders {} and {} both contain store {id}, and a copy cannot replace a store. \
+                 Delete the copy, or keep it as a backup under a name such as store-1.bak",
+                first.display(),
+                folder.display()
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Fails if the system does not show whether a store's files exist. They would look lost.
+pub(super) fn require_readable(folder: &Path) -> Result<(), String> {
+    for file in ["identity", "store/kv.redb"] {
+        if let Err(error) = fs::File::open(folder.join(file))
+            && error.kind() != ErrorKind::NotFound
+        {
+            let folder = folder.display();
+            return Err(format!(
+                "cannot read {file} in the folder {folder}: {error}. Make it readable, and start again"
+            ));
+        }
+    }
+    Ok(())
 }

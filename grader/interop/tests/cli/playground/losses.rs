@@ -4,7 +4,7 @@
 
 use std::fs;
 use std::net::TcpListener;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread::sleep;
@@ -322,4 +322,91 @@ fn an_interrupted_start_in_memory_leaves_nothing_behind() {
         assert!(process.wait().success(), "{}", process.said());
         assert_eq!(entries().count(), 0, "after {folder}");
     }
+}
+
+fn copy(from: &Path, to: &Path) {
+    assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
+}
+
+/// Starts a playground, which must have three stores and its key, and warn of nothing.
+#[track_caller]
+fn assert_whole(home: &Home) {
+    let playground = home.start(&[]);
+    assert_eq!(playground.insist(&["get", "greeting"]), "hello\n");
+    assert!(playground.insist(&["health"]).starts_with("healthy: stores 3"));
+    assert_eq!(warnings(&playground), [""; 0]);
+    assert!(playground.interrupt());
+}
+
+#[test]
+fn no_store_starts_while_two_folders_have_the_same_id() {
+    let home = Home::used();
+    let (first, second) = (home.folder("store-1"), home.folder("store-2"));
+    fs::rename(&first, home.folder("lost")).unwrap();
+    copy(&second, &first);
+    let error = refusal(&mut home.command());
+    let both = format!("{} and {} both contain store 4", first.display(), second.display());
+    assert!(error.contains(&both) && error.contains("store-1.bak"), "{error}");
+
+    // The copy has not run, so the scheduler still accepts the original.
+    fs::rename(&first, home.folder("store-1.bak")).unwrap();
+    fs::rename(home.folder("lost"), &first).unwrap();
+    assert_whole(&home);
+}
+
+#[test]
+fn backups_and_swapped_folders_start() {
+    let home = Home::used();
+    for name in ["store-1.bak", "store-256", "store-2027"] {
+        copy(&home.folder("store-1"), &home.folder(name));
+    }
+    for (from, to) in [("store-1", "aside"), ("store-2", "store-1"), ("aside", "store-2")] {
+        fs::rename(home.folder(from), home.folder(to)).unwrap();
+    }
+    assert_whole(&home);
+
+    fs::rename(home.folder("store-3"), home.folder("store-255")).unwrap();
+    assert_whole(&home);
+    assert!(home.start(&[]).complains(&["add-store"]).contains("store-255 is the last folder"));
+}
+
+/// Root may read everything, so a link to itself stands for a missing permission.
+#[test]
+fn a_folder_that_cannot_be_read_is_not_lost() {
+    let home = Home::used();
+    let while_unreadable = |name: &str, error: &dyn Fn() -> String| {
+        let (path, aside) = (home.folder(name), home.folder("aside"));
+        fs::rename(&path, &aside).unwrap();
+        symlink(&path, &path).unwrap();
+        let (cause, error) = (fs::metadata(&path).unwrap_err().to_string(), error());
+        assert!(error.contains("store-2") && error.contains(&cause), "{name}: {error}");
+        fs::remove_file(&path).unwrap();
+        fs::rename(&aside, &path).unwrap();
+    };
+    for name in ["store-2", "store-2/identity", "store-2/store"] {
+        while_unreadable(name, &|| refusal(&mut home.command()));
+    }
+    let playground = home.start(&[]);
+    playground.says(&["stop-store", "4"]);
+    while_unreadable("store-2", &|| playground.complains(&["start-store", "4"]));
+    playground.says(&["start-store", "4"]);
+    assert_eq!(warnings(&playground), [""; 0]);
+}
+
+#[test]
+fn the_folders_of_a_removed_store_may_be_copied_or_unreadable() {
+    let home = Home::used();
+    let playground = home.start(&[]);
+    playground.insist(&["add-store"]);
+    playground.insist(&["remove-store", "1"]);
+    block_until("the tombstone", || playground.insist(&["store"]).contains("Tombstone"));
+    assert!(playground.interrupt());
+    let removed = home.folder("store-1");
+    copy(&removed, &home.folder("store-9"));
+    assert_whole(&home);
+
+    fs::remove_dir_all(home.folder("store-9")).unwrap();
+    fs::remove_dir_all(&removed).unwrap();
+    symlink(&removed, &removed).unwrap();
+    assert_whole(&home);
 }
