@@ -259,19 +259,14 @@ fn similar(args: Similar, app: &App) -> Result<ExitCode> {
             remarks.unmerged.join("; ")
         );
     }
-    for (checkpoint, names) in remarks.takers {
-        say(&format!(
-            "The code of checkpoint {checkpoint} is left out for: {}\n\n",
-            names.join("; ")
-        ));
-    }
-    if let Some(folders) = assignment.describe() {
-        say(&format!("{folders}\n\n"));
+    let scope = Vec::from_iter(remarks.checkpoints().chain(assignment.describe()));
+    for sentence in &scope {
+        say(&format!("{sentence}\n\n"));
     }
     say(&similar::report::text_of_lists(&found.corpus, &lists, app.paint()));
     if let Some(file) = args.out {
         let file = app.here.join(file);
-        std::fs::write(&file, similar::page::render(&found.corpus, &lists, &assignment))
+        std::fs::write(&file, similar::page::render(&found.corpus, &lists, &scope))
             .with_context(|| format!("cannot write {}", file.display()))?;
     }
     if let Some(file) = args.json {
@@ -306,7 +301,10 @@ fn viva(args: Viva, app: &App) -> Result<ExitCode> {
 fn unpacked(app: &App, folder: &Path, scratch: &Path) -> Result<PathBuf> {
     let packages = app.workspace.student_folders(&app.workspace.course()?)?;
     let (_, others) = similar::corpus::members(folder, &Vec::from_iter(packages.into_values()))?;
-    if others.is_empty() || !class::is_here(app) {
+    // `unpack` writes an empty folder for a student without work, and has already said why.
+    let is_empty =
+        |name| std::fs::read_dir(folder.join(name)).is_ok_and(|mut e| e.next().is_none());
+    if others.iter().all(is_empty) || !class::is_here(app) {
         return Ok(folder.to_owned());
     }
     let out = scratch.join(folder.file_name().unwrap_or_default());

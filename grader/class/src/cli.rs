@@ -415,6 +415,17 @@ fn unpack(
     stages: &[String],
     own_raft: bool,
 ) -> Result<ExitCode> {
+    let list = out.join(partners::FILE);
+    if folders::is_taken(&list) {
+        bail!(
+            "{} is not empty, and existing files are never overwritten\n\
+             If you have typed lines into {}, first copy that file into {}, which keeps them.\n\
+             Then name a new folder, or remove this one yourself.",
+            out.display(),
+            list.display(),
+            folder.display()
+        );
+    }
     handout::refuse_occupied(out)?;
     let mut book = Gradebook::default();
     book.update(folder, &gradebook::Options { roster, ..Default::default() })?;

@@ -4,7 +4,7 @@ use grader::generate::cut::{Cut, cut_some};
 use grader::model::tree::read_course;
 
 use crate::similar_report::{functions, paired, pairs};
-use crate::support::LargeCopy;
+use crate::support::{Course, LargeCopy, Ran};
 use crate::track::{trees, written};
 
 const STORE: &str = "project2-raftkv/src/mine.rs";
@@ -53,24 +53,82 @@ fn stages_choose_the_crates_of_all_works_on_both_tracks() {
     compare("9").ends(2).complains("9");
 }
 
+/// Writes a work that has the reference's code in the holes with these prefixes, and no other.
+fn submit(course: &LargeCopy, name: &str, solved: &[&str]) {
+    let is_cut = |hole: &str| !solved.iter().any(|prefix| hole.starts_with(prefix));
+    for (path, text) in &read_course(&trees().holes.0.root).unwrap() {
+        let Ok(text) = std::str::from_utf8(text) else { continue };
+        if path.starts_with("project") && !path.contains("own-raft") && text.contains("SOLUTION") {
+            let text = cut_some(text, Cut::Starter, &is_cut).unwrap();
+            course.write(&format!("class/{name}/{path}"), &text);
+        }
+    }
+}
+
+fn compare(course: &LargeCopy, options: &[&str]) -> Ran {
+    let files = ["--json", "out.json", "--out", "page.html"];
+    course.grade(&[&["similar", "class"], options, &files].concat())
+}
+
 #[test]
 fn the_whole_work_shows_who_took_a_checkpoint() {
     let course = course("similar-stages-checkpoint");
-    let is_after_4a = |hole: &str| hole.starts_with('4') && !hole.starts_with("4A.");
-    for (path, text) in &read_course(&course.root).unwrap() {
-        let Ok(text) = std::str::from_utf8(text) else { continue };
-        if !path.starts_with("project") || path.contains("own-raft") || !text.contains("SOLUTION") {
-            continue;
-        }
-        // Ada took the checkpoint. Bo has only copied its part of project 4.
-        let ada = cut_some(text, Cut::Starter, &is_after_4a).unwrap();
-        let bo = cut_some(text, Cut::Starter, &|hole| !hole.starts_with("4A.")).unwrap();
-        course.write(&format!("class/ada/{path}"), &ada);
-        course.write(&format!("class/bo/{path}"), &bo);
-    }
-    let options = ["--stages", "4", "--checkpoint", "4b", "--json", "out.json"];
-    let ran = course.grade(&[&["similar", "class"][..], &options].concat());
-    ran.ends(0).says("is left out for: ada Only").says("for 1 student with");
-    assert_eq!(paired(&course), ["bo, reference"]);
+    // Ada took the checkpoint, and Bo only its part of project 4. Cy has copied the largest file.
+    submit(&course, "ada", &["0", "1", "2", "3", "4A."]);
+    submit(&course, "bo", &["4A."]);
+    let reader = "project4-txn/src/mvcc/reader.rs";
+    submit(&course, "cy", &[]);
+    course.write(&format!("class/cy/{reader}"), &course.read(&format!("class/bo/{reader}")));
+    let takers = "is left out for: ada; bo (only in project4-txn/src)";
+    let ran = compare(&course, &["--stages", "4", "--checkpoint", "4b"]);
+    ran.ends(0).says(&format!("{takers} Only")).says("for 1 student with");
+    assert!(course.read("page.html").contains(takers));
+    assert_eq!(paired(&course), ["cy, reference"]);
     assert!(pairs(&course)[0].share > 0.99);
+}
+
+#[test]
+fn a_crate_that_was_not_taken_is_still_compared() {
+    let course = course("similar-single-crates");
+    // Both have their own project 2, with a common file. Bo's next stage is the reference's.
+    submit(&course, "ada", &["1", "3A."]);
+    submit(&course, "bo", &["1", "3A.", "3B."]);
+    for name in ["ada", "bo"] {
+        course.write(&format!("class/{name}/{STORE}"), &functions("a b c"));
+    }
+    compare(&course, &["--checkpoint", "2", "--checkpoint", "3b"])
+        .says("checkpoint 2AA is left out for: ada; bo")
+        .says("3B is left out for: ada (only in project3-multiraft/src); bo (only in project3-");
+    assert_eq!(paired(&course), ["ada, bo", "bo, reference"]);
+    let common = pairs(&course).into_iter().filter(|pair| pair.with != "reference");
+    assert!(common.flat_map(|pair| pair.spans).all(|span| span.who.starts_with(STORE)));
+}
+
+#[test]
+fn a_raft_from_a_blank_file_can_be_taken_alone_or_with_the_rest() {
+    let course = course("similar-track-takers");
+    submit(&course, "ada", &["1", "2A", "2B", "2C"]);
+    submit(&course, "bo", &[]);
+    for name in ["ada", "bo"] {
+        course.write(&format!("class/{name}/{OWN_RAFT}"), &course.read(OWN_RAFT));
+    }
+    compare(&course, &["--checkpoint", "3"])
+        .says("is left out for: ada; bo (only in project2-raftkv/own-raft/src)");
+    assert_eq!(paired(&course), [""; 0]);
+}
+
+#[test]
+fn one_large_file_of_a_crate_is_not_a_checkpoint() {
+    let course = Course::toy("similar-large-file");
+    let marked = |code: &str| format!("// BEGIN SOLUTION 1.get\n{code}// END SOLUTION\n");
+    let large = functions("a b c d e f g h i j k l m n");
+    course.write("kv/src/large.rs", &marked(&large));
+    course.write("kv/src/small.rs", &marked(&functions("o")));
+    // With a second crate, the whole work has too little of the checkpoint.
+    crate::waiting::split_off_stage_2(&course);
+    course.write("scans/src/lib.rs", &marked(&functions("p q r s t u v w")));
+    course.write("class/ada/kv/src/large.rs", &large);
+    course.write("class/ada/scans/src/lib.rs", "");
+    let ran = course.grade(&["similar", "class", "--checkpoint", "2"]);
+    ran.ends(0).says("ada reference").omits("is left out for");
 }

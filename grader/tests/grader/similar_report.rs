@@ -102,7 +102,7 @@ struct Json {
 #[derive(Deserialize)]
 pub struct Pair {
     pub who: String,
-    with: String,
+    pub with: String,
     pub share: f64,
     pub spans: Vec<Span>,
 }

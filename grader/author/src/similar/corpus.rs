@@ -190,13 +190,20 @@ pub(crate) struct Options<'a> {
 /// The facts about the submissions that an instructor needs to read the comparison.
 #[derive(Default)]
 pub(crate) struct Remarks {
-    /// The names of the submissions that took each checkpoint.
+    /// The names of the submissions that took each checkpoint, with their crates if not all.
     pub takers: BTreeMap<String, Vec<String>>,
     /// The names of the submissions that may still have given code of an older release.
     pub unmerged: Vec<String>,
 }
 
 impl Remarks {
+    /// Returns a sentence for each checkpoint that a student took.
+    pub fn checkpoints(&self) -> impl Iterator<Item = String> {
+        self.takers.iter().map(|(checkpoint, names)| {
+            format!("The code of checkpoint {checkpoint} is left out for: {}", names.join("; "))
+        })
+    }
+
     /// Adds the names of other submissions. All lists stay sorted.
     fn absorb(&mut self, other: Remarks) {
         let add = |names: &mut Vec<String>, more| {
@@ -258,7 +265,7 @@ pub(super) fn with_options(
         );
     }
     let reduce = |mut work: Work| {
-        // Not earlier, because only the whole work shows who took a checkpoint.
+        // Not earlier, because the other crates also show who took a checkpoint.
         assignment.limit(&mut work);
         let own = OwnCode::of(&work);
         if *only_closest {
@@ -378,8 +385,9 @@ impl<'a> Reader<'a> {
             remarks.unmerged.extend((!is_merged).then(|| name.clone()));
             let mut work = starter.work(name.clone(), Kind::Submission, &theirs.sources);
             let is_on_track = theirs.is_on_track == Some(true);
-            if let Some(checkpoint) = handed.leave_out(&mut work, is_on_track) {
-                remarks.takers.entry(checkpoint.into()).or_default().push(name.clone());
+            for taken in handed.leave_out(&mut work, is_on_track) {
+                let takers = remarks.takers.entry(taken.checkpoint.into()).or_default();
+                takers.push(taken.describe(name));
             }
             Ok(work)
         };

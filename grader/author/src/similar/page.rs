@@ -4,7 +4,6 @@ use std::fmt::Write as _;
 
 use grader::grading::report::html;
 
-use super::assignment::Assignment;
 use super::closest::{List, Row};
 use super::corpus::{Corpus, Work};
 use super::report::{NO_ROW, PROSE, left_out, median, percent, place, skipped, title};
@@ -15,15 +14,15 @@ const MAX_ROWS_WITH_CODE: usize = 100;
 /// The number of spans per pair that the page shows.
 const SPANS: usize = 12;
 
-/// Renders the page.
-pub(crate) fn render(corpus: &Corpus, lists: &[List], assignment: &Assignment) -> String {
+/// Renders the page. The `scope` has the sentences about code that was not compared.
+pub(crate) fn render(corpus: &Corpus, lists: &[List], scope: &[String]) -> String {
     let mut page = String::from(HEAD);
     let _ = write!(
         page,
         "<h1>Submissions that share code</h1><p class=prose>{}</p>",
         html::text(PROSE)
     );
-    let limits = assignment.describe().into_iter().chain(skipped(corpus));
+    let limits = scope.iter().cloned().chain(skipped(corpus));
     for limit in limits.chain(left_out(corpus, usize::MAX)) {
         let _ = write!(page, "<p class=prose>{}</p>", html::text(&limit));
     }

@@ -16,7 +16,7 @@ use anyhow::{Context, Result};
 use super::corpus::Member;
 
 /// The name of the list. It is hidden, so that no command takes it for a submission.
-const FILE: &str = ".partners";
+pub const FILE: &str = ".partners";
 
 /// Returns the groups of the class in a folder. Without a list, there are none.
 ///

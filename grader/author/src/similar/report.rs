@@ -11,7 +11,6 @@ use grader::student::list::count;
 use serde::Serialize;
 
 use super::Similar;
-use super::assignment::Assignment;
 use super::closest::{self, List};
 use super::compare::{Comparison, Pair};
 use super::corpus::{Corpus, Kind, Work};
@@ -204,7 +203,7 @@ pub fn json(found: &Similar, file: &Path) -> Result<()> {
 
 /// Renders the page: the lists of [`text`] with all rows, followed by common lines side by side.
 pub fn page(found: &Similar) -> String {
-    super::page::render(&found.corpus, &lists(found), &Assignment::default())
+    super::page::render(&found.corpus, &lists(found), &[])
 }
 
 /// Returns the closest matches, without the pairs that a program has removed from the result.

@@ -233,8 +233,8 @@ fn a_warning_about_partners_names_the_instructors_own_list() {
         let files = Files::from([(NEW_MODULE.into(), b"fn mine() {}".into())]);
         tree::write(&class.path().join(student), &files).unwrap();
     }
-    // `unpack` leaves this for an upload that it cannot read. `similar` then unpacks the class again.
-    fs::create_dir(class.path().join("Cy (cy)")).unwrap();
+    // This folder has no sources, so `similar` unpacks the class into a folder of its own.
+    tree::write(&class.path().join("Cy (cy)"), &Files::from([("notes".into(), vec![])])).unwrap();
     let list = class.path().join(".partners");
     fs::write(&list, "Ada (ada)\tCy (cy)\n\nBo\tAda (ada)\n").unwrap();
 

@@ -1,5 +1,7 @@
 //! Runs the commands of the page "A semester" on the toy course, and tests what that page relies on.
 
+mod copies;
+
 use std::fs;
 use std::io::Read;
 use std::path::Path;
@@ -81,6 +83,7 @@ struct Page {
     plan: &'static str,
     grade: &'static str,
     similar: &'static str,
+    before_similar_again: &'static str,
     upload: &'static str,
     grade_with_conversations: &'static str,
     add_conversations: &'static str,
@@ -101,6 +104,7 @@ impl Page {
             plan: next(),
             grade: next(),
             similar: next(),
+            before_similar_again: next(),
             upload: next(),
             grade_with_conversations: next(),
             add_conversations: next(),
@@ -219,9 +223,11 @@ fn the_commands_of_the_page_lead_to_the_upload() {
     let (page, class) = (Page::read(), semester());
     let begin = [page.hand_out, page.begin, STUDENTS].concat();
     let grade = [EXPORT, LATE_DAYS, page.plan, page.grade, page.similar].concat();
+    // There is no list of partners here.
+    let again = [page.before_similar_again, page.similar].concat();
     let forgetful = format!("{EXPORT}if {}then exit 1; fi\n", page.upload);
     let upload = [EXPORT, LATE_DAYS, page.upload].concat();
-    let said = follow(&class, &[&begin, &grade, &forgetful, &upload, page.appeal]);
+    let said = follow(&class, &[&begin, &grade, &again, &forgetful, &upload, page.appeal]);
     assert!(said.contains("error: the roster lacks the `late days`"), "{said}");
     assert!(said.contains("identical to the earlier record"), "{said}");
     assert_upload(&class, 1, ["100.00", "45.00"]);
