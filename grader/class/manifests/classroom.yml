@@ -16,4 +16,5 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      # Only these stages are graded. Edit them for each assignment.
       - run: cargo grade 1 2a --plain --no-fail-fast
