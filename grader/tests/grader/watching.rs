@@ -3,14 +3,17 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
+use std::time::Instant;
 
 use crate::support::{Course, HANG_TIMEOUT, eventually};
 
 /// Waits for a line with this part, and returns the lines before it.
 pub fn wait_for(lines: &Receiver<String>, part: &str) -> String {
+    // Progress lines must not extend the wait.
+    let deadline = Instant::now() + HANG_TIMEOUT;
     let mut seen = Vec::new();
     loop {
-        match lines.recv_timeout(HANG_TIMEOUT) {
+        match lines.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
             Ok(line) if line.contains(part) => return seen.join("\n"),
             Ok(line) => seen.push(line),
             Err(_) => panic!("no {part:?} in:\n{}", seen.join("\n")),
