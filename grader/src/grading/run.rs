@@ -64,7 +64,7 @@ pub struct Runner {
     pub stop_at_red: bool,
 }
 
-/// What has become of a job.
+/// The progress or the end of a job.
 #[derive(Clone, Copy)]
 pub(crate) enum Event<'a> {
     /// Its first run has taken this long so far, without waits for a core. This comes very often.

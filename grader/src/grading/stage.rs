@@ -19,6 +19,10 @@ use crate::grading::run::{Event, Job, Runner};
 use crate::grading::verdict::{Outcome, Status, World};
 use crate::model::course::Test;
 
+/// The part of a name that marks a test with thousands of regions. It takes seconds with correct
+/// code, so it is not a story.
+const LARGE_CLUSTER: &str = "::a_large_cluster_";
+
 /// The programs and settings for the tests of one stage.
 pub(crate) struct StageRun<'a> {
     pub programs: &'a Programs,
@@ -48,7 +52,8 @@ impl StageRun<'_> {
             }
             let observe = |at: usize, event: Event<'_>| {
                 // With `--seed`, the job of a storm has only one seed, too.
-                let is_story = tests[at].seeds <= 1 && found.tests[at].is_directed();
+                let is_long = tests[at].seeds > 1 || tests[at].name.contains(LARGE_CLUSTER);
+                let is_story = !is_long && found.tests[at].is_directed();
                 let (outcome, is_late) = match event {
                     Event::Runs(time) => (None, is_story && time >= PATIENCE),
                     Event::Ended(outcome) => (Some(outcome.clone()), outcome.is_out_of_time()),
