@@ -180,6 +180,18 @@ fn a_random_test_is_explained_only_at_its_time_limit() {
     early.says("endless or slow: the call").says("a guess: 1.get in");
 }
 
+#[test]
+fn a_large_cluster_is_explained_only_at_its_time_limit() {
+    let only_the_story = format!("if self.is_empty() {{ {ONE_CALL} }}");
+    let course = toy("stuck-cluster", &[("get", &only_the_story)]);
+    let large = "stage1::get::a_large_cluster_becomes_balanced_and_stable";
+    for file in ["grader/course.toml", "kv-suite/src/lib.rs", TESTS] {
+        course.replace(file, SECOND_STORY, large);
+    }
+    let grading = Grading::start(&course, &["1"], ["--backstop", "8"]);
+    grading.early().says(&format!("out of time: {large}")).omits("still running:");
+}
+
 /// Returns a toy whose stage 2 has a failure and a loop. A story of stage 1 has the loop, too.
 fn with_a_loop_in_both_stages(name: &str) -> Course {
     let wrong_scan = "if !self.is_empty() { return Vec::new(); }";
