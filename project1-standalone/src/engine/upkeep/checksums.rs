@@ -26,7 +26,7 @@ const BLOCK_BYTES: usize = 4096;
 /// Stands for the checksum of a block that was neither read nor written yet.
 const UNKNOWN_CHECKSUM: u32 = 0;
 
-/// The first damaged page, failed write or failed sync in any file of an engine.
+/// The first damaged page or failed call in any file of an engine.
 pub(in crate::engine) type Damage = Arc<OnceLock<Error>>;
 
 /// The checksums of one file.
@@ -153,10 +153,11 @@ impl Checksums {
         self.damage.get_or_init(|| Error::Io { doing, what }).clone()
     }
 
-    /// Records a failed write, which redb ignores in a reader. A copy may run out of space.
-    pub(super) fn write_failed(&self, error: &io::Error) {
+    /// Records a failed call of the file. redb then refuses all work, but only a reader may have
+    /// seen the error, and the server must stop (R8). A copy may fail, for example for lack of space.
+    pub(super) fn failed(&self, doing: &'static str, error: &io::Error) {
         if !self.is_copy.load(Ordering::SeqCst) {
-            self.fail("write a file", error);
+            self.fail(doing, error);
         }
     }
 

@@ -35,7 +35,7 @@ pub fn drop_cached_pages(file: &File) -> io::Result<()> {
     Ok(())
 }
 
-/// A backend that verifies its reads, and reports failed writes and syncs to its engine.
+/// A backend that verifies its reads, and reports each failure of the file to its engine.
 #[derive(Debug)]
 pub(in crate::engine) struct CheckedFile<F> {
     file: F,
@@ -52,6 +52,10 @@ impl<F: StorageBackend> CheckedFile<F> {
         CheckedFile { file, checksums, header: Mutex::default(), has_grown: false.into() }
     }
 
+    fn write_through(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.file.write(offset, data).inspect_err(|e| self.checksums.failed("write a file", e))
+    }
+
     fn sync(&self) -> io::Result<()> {
         self.file.sync_data().map_err(|e| io::Error::other(self.checksums.fail("sync a file", &e)))
     }
@@ -59,21 +63,21 @@ impl<F: StorageBackend> CheckedFile<F> {
 
 impl<F: StorageBackend> StorageBackend for CheckedFile<F> {
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.file.read(offset, out)?;
+        self.file.read(offset, out).inspect_err(|e| self.checksums.failed("read a file", e))?;
         self.checksums.verify(offset, out)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.has_grown.fetch_or(len > self.file.len()?, Ordering::SeqCst);
+        self.has_grown.fetch_or(len > self.len()?, Ordering::SeqCst);
         self.checksums.resized(len);
-        self.file.set_len(len)
+        self.file.set_len(len).inspect_err(|e| self.checksums.failed("resize a file", e))
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         if offset == 0 {
             *lock(&self.header) = Some(data.to_vec());
         } else {
-            self.file.write(offset, data).inspect_err(|e| self.checksums.write_failed(e))?;
+            self.write_through(offset, data)?;
             self.checksums.written(offset, data);
         }
         Ok(())
@@ -87,15 +91,15 @@ impl<F: StorageBackend> StorageBackend for CheckedFile<F> {
             self.sync()?;
         }
         self.checksums.before_header(&header);
-        self.file.write(0, &header)?;
+        self.write_through(0, &header)?;
         self.sync()
     }
 
-    // The other methods forward to the file.
-
     fn len(&self) -> io::Result<u64> {
-        self.file.len()
+        self.file.len().inspect_err(|e| self.checksums.failed("measure a file", e))
     }
+
+    // The other methods forward to the file.
 
     fn close(&self) -> io::Result<()> {
         self.file.close()

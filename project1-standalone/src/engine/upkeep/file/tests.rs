@@ -17,6 +17,8 @@ struct Medium {
     syncs: u32,
     /// The number of the sync that fails, or 0.
     failing: u32,
+    /// True if the next read fails.
+    has_bad_sector: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -37,6 +39,9 @@ impl StorageBackend for Disk {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        if mem::take(&mut lock(&self.medium).has_bad_sector) {
+            return Err(io::Error::other("a bad sector"));
+        }
         self.cache.read(offset, out)
     }
 
@@ -149,6 +154,33 @@ fn a_failed_write_is_final_even_in_a_reader_but_not_in_a_copy() {
     assert!(copy.write(4096, &[0; 4096]).is_err() && damage.get().is_none());
     checksums.start_saving();
     assert!(copy.write(4096, &[0; 4096]).is_err() && damage.get().is_some());
+}
+
+#[test]
+fn one_failed_read_is_final() {
+    let disk = Disk::default();
+    let engine = open(disk.clone());
+    put(&engine, 1, Durability::Immediate).unwrap();
+    assert!(read(&engine, 1).is_ok() && engine.check().is_ok());
+    lock(&disk.medium).has_bad_sector = true;
+    assert!(read(&engine, 1).is_err());
+    let error = engine.check().expect_err("redb refuses all work, so the server must stop");
+    assert!(error.to_string().contains("a bad sector"), "{error}");
+}
+
+#[test]
+fn a_failed_change_of_the_length_or_the_header_is_final() {
+    let calls: [fn(&CheckedFile<RecordingDisk>) -> io::Result<()>; 2] = [
+        |file| file.set_len(8192),
+        |file| file.write(0, &[0; 320]).and_then(|()| file.sync_data()),
+    ];
+    for call in calls {
+        let (disk, damage) = (RecordingDisk::default(), Damage::default());
+        disk.fail(DiskCall::Write, 1);
+        let file =
+            CheckedFile::new(disk, Checksums::new("kv.redb".into(), damage.clone(), u64::MAX));
+        assert!(call(&file).is_err() && damage.get().is_some());
+    }
 }
 
 #[test]
