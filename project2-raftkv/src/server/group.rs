@@ -49,7 +49,8 @@ pub(super) struct Members {
     pub(super) own_store_id: u64,
     pub(super) own_disk_id: u64,
     pub(super) inputs: Inputs<Word>,
-    /// The clock of the member that has connected last, and the moment at which it did.
+    /// The time that both our clock and a member's had reached when that member connected last, and
+    /// the moment of that connection.
     pub(super) last_member_clock: Arc<Mutex<Option<(UnixSeconds, Instant)>>>,
 }
 
@@ -76,7 +77,9 @@ impl Neighbours for Members {
             ));
         };
         check_receiver(metadata, self.own_store_id)?;
-        let clock = number(metadata, CLOCK_METADATA_KEY).map(|clock| (clock, Instant::now()));
+        // The member's clock may be ahead now and corrected later, without a new connection.
+        let clock = number(metadata, CLOCK_METADATA_KEY);
+        let clock = clock.map(|theirs| (theirs.min(SystemClock.now()), Instant::now()));
         let (callback, welcome) = callback();
         self.inputs.put(Input::Word(Word::Meet { store, disk, callback })).await;
         match welcome.await {
@@ -246,5 +249,31 @@ impl Driven for Driver {
             self.carry_out(effect, false)?;
         }
         Ok(())
+    }
+}
+
+#[tokio::test]
+async fn a_member_that_connects_with_a_fast_clock_confirms_no_future_time() {
+    const YEAR: u64 = 365 * 24 * 3_600;
+    let (inputs, mut words) = Inputs::new();
+    tokio::spawn(async move {
+        while let Some(Input::Word(Word::Meet { callback, .. })) = words.recv().await {
+            callback.complete(true);
+        }
+    });
+    let members = |own_store_id| Members {
+        addresses: Arc::default(),
+        own_store_id,
+        own_disk_id: 1,
+        inputs: inputs.clone(),
+        last_member_clock: Arc::default(),
+    };
+    let (ours, start) = (members(1), SystemClock.now());
+    let mut metadata = MetadataMap::new();
+    members(2).introduce(&mut metadata);
+    for (theirs, confirmed) in [(start + YEAR, start), (start - YEAR, start - YEAR)] {
+        metadata.insert(CLOCK_METADATA_KEY, theirs.into());
+        ours.admit(&metadata).await.unwrap();
+        assert!(ours.confirmed_time().abs_diff(confirmed) < YEAR / 2);
     }
 }

@@ -39,9 +39,10 @@
 //! | to the kv writer | 1 | never: the store requests one commit at a time |
 //! | data that collects for the next such commit | 64 MiB | the store takes no Ready: it is silent until the disk has caught up |
 //! | to the region worker | 64 | the loop waits |
-//! | to another store | 4096 messages | the message is dropped; Raft sends it again if necessary |
+//! | to another store | 4096 messages, or 16 MiB of entries | the message is dropped; Raft sends it again if necessary |
 //! | to the scheduler | 4096 reports | the report is dropped; the next heartbeat repeats it |
 
+mod clocks;
 mod commits;
 mod config;
 mod driver;

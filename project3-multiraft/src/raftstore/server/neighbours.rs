@@ -6,20 +6,23 @@
 //! other, even if the scheduler is down. They cannot vote without an address. The addresses are
 //! part of the store's [`Record`].
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use proto::pdpb::{
     GetAllStoresRequest, GetGcSafePointRequest, GetStoreRequest, UpdateGcSafePointRequest,
 };
 use proto::tikvpb::tikv_client::TikvClient;
 use raftkv::server::{Neighbours, check_receiver, number};
-use standalone::clock::UnixSeconds;
+use standalone::clock::{Clock as _, UnixSeconds};
+use standalone::server::SystemClock;
 use tokio::time::timeout;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Endpoint;
 use tonic::{Code, Request, Status};
 
+use super::clocks::Clocks;
 use super::driver::Order;
 use super::pd::{Pd, PdError};
 use super::record::{Record, STAMP};
@@ -51,16 +54,34 @@ pub(super) struct Stores {
     pub(super) pd: Pd,
     // Needs a lock because each connection has its own task. Never held across an await.
     record: Arc<Mutex<Record>>,
+    clocks: Arc<Mutex<Clocks>>,
 }
 
 impl Stores {
     /// Creates the list for store `me`, from its saved record.
     pub(super) fn new(me: u64, pd: Pd, record: Record) -> Self {
-        Stores { own_store_id: me, pd, record: Arc::new(Mutex::new(record)) }
+        Stores {
+            own_store_id: me,
+            pd,
+            record: Arc::new(Mutex::new(record)),
+            clocks: Arc::default(),
+        }
     }
 
     pub(super) fn record(&self) -> MutexGuard<'_, Record> {
         self.record.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn clocks(&self) -> MutexGuard<'_, Clocks> {
+        self.clocks.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the stamp of each other store that was not removed.
+    fn other_stamps(&self) -> BTreeMap<u64, i64> {
+        let record = self.record();
+        let others =
+            record.stores.iter().filter(|(id, known)| **id != self.own_store_id && !known.removed);
+        others.map(|(&id, known)| (id, known.stamp)).collect()
     }
 
     /// Adds the scheduler's stores and its safe point to the record in memory. A scheduler that was
@@ -77,6 +98,8 @@ impl Stores {
             record.gc_safe_point = record.gc_safe_point.max(theirs.safe_point);
             record.gc_safe_point
         };
+        let stamps = self.other_stamps();
+        self.clocks().update(stamps, SystemClock.now(), Instant::now());
         if safe_point > theirs.safe_point {
             let ask = UpdateGcSafePointRequest { header, safe_point };
             // A scheduler whose clock is behind refuses the safe point for now.
@@ -186,12 +209,7 @@ impl Neighbours for Stores {
         )))
     }
 
-    /// A store's stamp is its clock of a few seconds ago.
     fn confirmed_time(&self) -> UnixSeconds {
-        let record = self.record();
-        let others =
-            record.stores.iter().filter(|(id, known)| **id != self.own_store_id && !known.removed);
-        let latest = others.map(|(_, known)| known.stamp / 1_000_000_000).max();
-        latest.map_or(UnixSeconds::MAX, |seconds| seconds.try_into().unwrap_or(0))
+        if self.other_stamps().is_empty() { UnixSeconds::MAX } else { self.clocks().confirmed() }
     }
 }

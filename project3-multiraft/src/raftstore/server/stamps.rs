@@ -12,6 +12,7 @@ use standalone::server::{Stop, SystemClock};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::clocks::next_stamp;
 use super::identity::announce;
 use super::neighbours::{DirectoryConflict, Stores};
 use super::pd::RETRY_INTERVAL;
@@ -95,9 +96,8 @@ async fn witness(stores: &Stores, stamp: i64) -> Option<String> {
 /// # Errors
 /// [`Twin`], if another process has announced a stamp since. Errors of the disk and the scheduler.
 pub(super) async fn renew(stores: &Stores, data: &Path, about: &mut Store) -> Result<(), AnyError> {
-    let now = SystemClock.unix_millis().cast_signed().saturating_mul(1_000_000);
     let (previous, before) = (about.last_heartbeat, stores.record().clone());
-    about.last_heartbeat = now.max(previous.saturating_add(1));
+    about.last_heartbeat = next_stamp(previous, SystemClock.unix_millis());
     stores.record().learn([about.clone()]);
     let record = stores.record().clone();
     save(record, data).await?;
