@@ -11,6 +11,7 @@ use proto::tikvpb::BatchRaftMessage;
 use standalone::server::MAX_REQUEST_LEN;
 use tokio::sync::mpsc::Receiver;
 
+use super::queued_bytes::QueuedBytes;
 use crate::cmd::MAX_ENTRY_LEN;
 
 /// The maximum number of messages in a frame.
@@ -31,11 +32,13 @@ pub(super) struct Frames {
     waiting: Receiver<RaftMessage>,
     /// A message that did not fit into the last frame, and its size.
     first_of_next_frame: Option<(RaftMessage, usize)>,
+    /// The count of the queue. A frame's messages stay in it until the caller removes them.
+    pub(super) queued_bytes: QueuedBytes,
 }
 
 impl Frames {
     pub(super) fn new(waiting: Receiver<RaftMessage>) -> Self {
-        Frames { waiting, first_of_next_frame: None }
+        Frames { waiting, first_of_next_frame: None, queued_bytes: QueuedBytes::default() }
     }
 
     /// Waits for the next frame. It has all messages that wait at that time, up to the limits.
@@ -44,7 +47,7 @@ impl Frames {
         let (first, mut bytes) = match self.first_of_next_frame.take() {
             Some(held) => held,
             None => loop {
-                if let Some(fitting) = measured(self.waiting.recv().await?) {
+                if let Some(fitting) = measured(self.waiting.recv().await?, &self.queued_bytes) {
                     break fitting;
                 }
             },
@@ -54,7 +57,7 @@ impl Frames {
         while msgs.len() < MAX_MESSAGES_PER_FRAME
             && let Ok(next) = self.waiting.try_recv()
         {
-            let Some((next, len)) = measured(next) else { continue };
+            let Some((next, len)) = measured(next, &self.queued_bytes) else { continue };
             if bytes + len > MAX_FRAME_BYTES {
                 self.first_of_next_frame = Some((next, len));
                 break;
@@ -69,6 +72,7 @@ impl Frames {
     pub(super) fn clear(&mut self) -> bool {
         self.first_of_next_frame = None;
         while self.waiting.try_recv().is_ok() {}
+        self.queued_bytes.clear();
         !self.waiting.is_closed()
     }
 }
@@ -76,11 +80,12 @@ impl Frames {
 /// Returns a message with its size in a frame. Returns `None` if the message is too large for every
 /// store. It is then dropped and logged. Otherwise Raft would send it again and again, and break
 /// every stream.
-fn measured(message: RaftMessage) -> Option<(RaftMessage, usize)> {
+fn measured(message: RaftMessage, queued_bytes: &QueuedBytes) -> Option<(RaftMessage, usize)> {
     let len = message.encoded_len() + FRAMING_BYTES;
     if len <= MAX_REQUEST_LEN {
         return Some((message, len));
     }
+    queued_bytes.remove(&message);
     tracing::error!(
         region = message.region_id,
         kind = ?message.message.as_ref().map(proto::eraftpb::Message::msg_type),

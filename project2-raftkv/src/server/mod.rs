@@ -47,6 +47,7 @@
 //! | the same, if the backlog is full | 64 MiB | the store takes no Ready until it has caught up |
 //! | jobs for the region worker | 64 | the executor keeps them; a region has only a few |
 //! | messages to another store, per connection | 4096 | the message is dropped; Raft repeats what matters |
+//! | the entries in these messages and their frames | 16 MiB | the append is dropped; Raft repeats it |
 //! | frames on the wire, per connection | 16 | the messages wait in the queue above |
 //! | a snapshot to another store | 4 chunks | the reader of the snapshot waits |
 //! | results from workers | none | there are never more results than requests |
@@ -70,6 +71,7 @@ mod group;
 mod inputs;
 mod member;
 mod pd;
+mod queued_bytes;
 mod runtime;
 mod service;
 mod shrinker;

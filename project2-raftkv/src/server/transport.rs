@@ -4,10 +4,10 @@
 //! that keep or elect a leader. If they waited behind the entries, the members would hear no
 //! heartbeat for too long, and would elect another leader.
 //!
-//! [`Transport::send`] never waits. A message that does not fit into a store's queue is dropped. So
-//! are the messages that wait while a store cannot be reached. They are outdated by then, and Raft
-//! resends the necessary ones. [`Neighbours`] knows the address of each store and handles the
-//! introductions on a new connection.
+//! [`Transport::send`] never waits. A message that does not fit into a store's queue, by its count
+//! or by its bytes, is dropped. So are the messages that wait while a store cannot be reached. They
+//! are outdated by then, and Raft resends the necessary ones. [`Neighbours`] knows the address of
+//! each store and handles the introductions on a new connection.
 //!
 //! A snapshot has a connection of its own. It may take any time, as long as its chunks move.
 
@@ -24,7 +24,6 @@ use proto::tikvpb::tikv_client::TikvClient;
 use standalone::clock::UnixSeconds;
 use standalone::server::{Security, task, with_causes};
 use tokio::runtime::Handle;
-use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::mpsc::{Sender, channel};
 use tokio::time::{sleep, timeout};
 use tokio_stream::StreamExt as _;
@@ -36,6 +35,7 @@ use tonic::{Code, Request, Status};
 use super::endpoint::{KEEPALIVE_INTERVAL, endpoint};
 use super::frames::Frames;
 use super::inputs::{Input, Inputs};
+use super::queued_bytes::QueuedBytes;
 use super::service::RECEIVER_ID_METADATA_KEY;
 use super::transfers::Transfers;
 use crate::store::SnapStream;
@@ -134,9 +134,15 @@ impl Lane {
     }
 }
 
+/// The sending end of a connection's queue.
+struct Queue {
+    messages: Sender<RaftMessage>,
+    bytes: QueuedBytes,
+}
+
 /// The transport to all other stores. Connections are created when they are needed.
 pub struct Transport<N: Neighbours> {
-    queues: BTreeMap<(u64, Lane), Sender<RaftMessage>>,
+    queues: BTreeMap<(u64, Lane), Queue>,
     shared: Arc<SharedTransport<N>>,
     runtime: Handle,
 }
@@ -158,19 +164,21 @@ impl<N: Neighbours> Transport<N> {
     /// Returns the queue for entries to a store, and creates it if necessary. Its task reconnects
     /// as often as needed, until the transport is dropped or the store does not exist.
     pub fn way(&mut self, to: u64) -> &Sender<RaftMessage> {
-        self.lane(to, Lane::Entries)
+        &self.lane(to, Lane::Entries).messages
     }
 
-    fn lane(&mut self, to: u64, lane: Lane) -> &Sender<RaftMessage> {
+    fn lane(&mut self, to: u64, lane: Lane) -> &Queue {
         if !self.queues.contains_key(&(to, lane)) {
             // Remove closed queues, so that messages with the ids of stores that do not exist
             // cannot fill the memory.
-            self.queues.retain(|_, queue| !queue.is_closed());
+            self.queues.retain(|_, queue| !queue.messages.is_closed());
         }
         self.queues.entry((to, lane)).or_insert_with(|| {
-            let (queue, waiting) = channel(MAX_QUEUED_MESSAGES);
-            self.runtime.spawn(task(self.shared.clone().deliver(to, Frames::new(waiting))));
-            queue
+            let (messages, waiting) = channel(MAX_QUEUED_MESSAGES);
+            let frames = Frames::new(waiting);
+            let bytes = frames.queued_bytes.clone();
+            self.runtime.spawn(task(self.shared.clone().deliver(to, frames)));
+            Queue { messages, bytes }
         })
     }
 
@@ -178,13 +186,16 @@ impl<N: Neighbours> Transport<N> {
     pub fn send(&mut self, message: RaftMessage) {
         let to = message.to_peer.map_or(0, |peer| peer.store_id);
         let lane = Lane::of(&message);
-        match self.lane(to, lane).try_send(message) {
-            Ok(()) => {}
-            Err(TrySendError::Full(_)) => {
-                tracing::trace!(store = to, "the queue is full: dropped a message");
-            }
+        let queue = self.lane(to, lane);
+        if queue.messages.is_closed() {
             // The task has given up. The next message creates a new queue.
-            Err(TrySendError::Closed(_)) => drop(self.queues.remove(&(to, lane))),
+            self.queues.remove(&(to, lane));
+        } else if let Ok(place) = queue.messages.try_reserve()
+            && queue.bytes.add(&message)
+        {
+            place.send(message);
+        } else {
+            tracing::trace!(store = to, "the queue is full: dropped a message");
         }
     }
 
@@ -291,7 +302,12 @@ impl<N: Neighbours> SharedTransport<N> {
         self.tell(self.neighbours.admitted(store)).await;
 
         let (frames, stream) = channel::<BatchRaftMessage>(MAX_INFLIGHT_FRAMES);
-        let call = client.batch_raft(self.on(store, ReceiverStream::new(stream)));
+        let queued_bytes = waiting.queued_bytes.clone();
+        let stream = ReceiverStream::new(stream).map(move |frame| {
+            frame.msgs.iter().for_each(|message| queued_bytes.remove(message));
+            frame
+        });
+        let call = client.batch_raft(self.on(store, stream));
         tokio::pin!(call);
         let ended = || Status::unavailable("the stream ended");
         loop {
@@ -349,60 +365,4 @@ impl<N: Neighbours> SharedTransport<N> {
 }
 
 #[cfg(test)]
-mod tests {
-    use proto::metapb::Peer;
-
-    use super::*;
-
-    /// Neighbours that know no store.
-    struct Nobody;
-
-    impl Neighbours for Nobody {
-        type Word = ();
-
-        async fn address_of(&self, _: u64) -> Result<String, Status> {
-            Err(Status::not_found("there is no such store"))
-        }
-
-        fn introduce(&self, _: &mut MetadataMap) {}
-
-        async fn admit(&self, _: &MetadataMap) -> Result<u64, Status> {
-            Err(Status::not_found("there is no such store"))
-        }
-    }
-
-    fn message(store_id: u64) -> RaftMessage {
-        let to_peer = Some(Peer { store_id, ..Peer::default() });
-        RaftMessage { to_peer, ..RaftMessage::default() }
-    }
-
-    #[test]
-    fn a_heartbeat_does_not_wait_behind_entries() {
-        let lane = |kind: MessageType| {
-            let message = Message { msg_type: kind.into(), ..Message::default() };
-            Lane::of(&RaftMessage { message: Some(message), ..RaftMessage::default() })
-        };
-        assert_eq!(lane(MessageType::MsgAppend), Lane::Entries);
-        assert_eq!(lane(MessageType::MsgHeartbeat), Lane::Leadership);
-        assert_eq!(lane(MessageType::MsgRequestVote), Lane::Leadership);
-    }
-
-    #[tokio::test]
-    async fn the_connection_to_a_nonexistent_store_is_dropped() {
-        let (inputs, _loop) = Inputs::new();
-        let mut transport = Transport::new(Nobody, inputs);
-        for store in 1..=100 {
-            transport.send(message(store));
-        }
-        assert_eq!(transport.queues.len(), 100);
-        let all_are_closed = async {
-            while transport.queues.values().any(|queue| !queue.is_closed()) {
-                sleep(Duration::from_millis(10)).await;
-            }
-        };
-        timeout(Duration::from_secs(60), all_are_closed).await.expect("all are given up");
-        transport.send(message(101));
-        assert_eq!(transport.queues.len(), 1, "and forgotten");
-        assert!(!transport.way(101).is_closed(), "a message finds a new way");
-    }
-}
+mod tests;
