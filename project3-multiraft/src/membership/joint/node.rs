@@ -17,6 +17,8 @@ use crate::membership::error::{Error, Result};
 #[derive(Debug)]
 pub struct JointNode<S: Storage> {
     member: MemberNode<S>,
+    /// The last node to which a transfer of this leadership has timed out.
+    failed_successor: Option<u64>,
 }
 
 impl<S: Storage> JointNode<S> {
@@ -27,7 +29,7 @@ impl<S: Storage> JointNode<S> {
     /// The configuration cannot be used, or the storage failed.
     pub fn new(config: Config, store: S) -> raftcore::Result<Self> {
         let config = Config { quorum: Joint::of, ..config };
-        Ok(JointNode { member: MemberNode::new(config, store)? })
+        Ok(JointNode { member: MemberNode::new(config, store)?, failed_successor: None })
     }
 
     /// Returns the inner node.
@@ -45,7 +47,13 @@ impl<S: Storage> JointNode<S> {
     /// # Errors
     /// The storage failed.
     pub fn tick(&mut self) -> raftcore::Result<()> {
+        let transferee = self.member.transferee();
         self.member.tick()?;
+        if !self.member.leads() {
+            self.failed_successor = None;
+        } else if transferee.is_some() && self.member.transferee().is_none() {
+            self.failed_successor = transferee;
+        }
         self.maybe_leave()
     }
 
@@ -137,7 +145,20 @@ impl<S: Storage> JointNode<S> {
     fn must_go_to(&self, change: &ConfChangeV2) -> Result<Option<u64>> {
         let then = conf::changed(self.member.raft().conf_state(), change)?;
         let stays = then.voters.contains(&self.member.raft().id());
-        if stays { Ok(None) } else { self.successor(&then).map(Some) }
+        if stays {
+            return Ok(None);
+        }
+        let first_choice = self.successor(&then)?;
+        Ok(self.next_in_turn(&then).or(Some(first_choice)))
+    }
+
+    /// Returns the successor to try after a transfer has timed out. The voters then take turns,
+    /// because a dead one may have the whole log. It would be chosen again at once, and this leader
+    /// would never take a write.
+    fn next_in_turn(&self, then: &ConfState) -> Option<u64> {
+        let failed = self.failed_successor?;
+        let able = then.voters.iter().copied().filter(|&id| self.member.can_lead(id).is_ok());
+        able.min_by_key(|&id| (id <= failed, id))
     }
 
     /// Returns a voter that can lead now and keeps its vote in the group `then`.
