@@ -59,7 +59,8 @@ impl Cluster {
     /// Turns stores that are being removed (`Offline`) into tombstones when they have no peers
     /// left. This cannot be undone, so a store must not look empty only because reports are missing.
     fn remove_empty_stores(&mut self) {
-        if !self.knows_all_peers() {
+        let is_any_leaving = self.stores.values().any(|it| it.store.state() == StoreState::Offline);
+        if !is_any_leaving || !self.knows_all_peers() || self.has_hole() {
             return;
         }
         let regions = &self.regions;
@@ -71,6 +72,14 @@ impl Cluster {
                 self.outbox.save(saved::store_key(info.id()), info.store.encode_to_vec());
             }
         }
+    }
+
+    /// Returns true while a part of a split has not reported. Its peers may be on any store. No peer
+    /// moves before the tail is split off, so an earlier hole hides no store.
+    fn has_hole(&self) -> bool {
+        let mut ends = self.regions.iter().map(|info| &info.region.end_key);
+        // The last region's empty end stands for the first key.
+        self.has_tail() && ends.any(|end| self.regions.find(end).is_none())
     }
 
     /// Sends orders again that had no effect yet, and ends operators that have reached their
