@@ -9,7 +9,9 @@
 //! The lease is a little shorter because the nodes measure time with different clocks. We assume
 //! that no clock runs more than 25% faster than another. If a clock breaks that assumption, a read
 //! may be stale. The same can happen if a process is paused and does not notice. A driver whose
-//! ticks may be late must therefore call `set_now` with the real time before it reads.
+//! ticks may be late must therefore call `set_now` with the real time before it reads. Late ticks
+//! also come in bursts, so they never count against that time: a clock that they had put ahead would
+//! hide the next pause.
 //!
 //! # Further conditions
 //!
@@ -20,6 +22,8 @@
 //!   campaigns for one election timeout, unless [`Config::age`](crate::Config::age) says that the
 //!   promise is older.
 //! - A candidate votes for itself. So a node refuses a call of `campaign` while its promise lasts.
+//! - A higher term makes a node forget its leader. So while its promise lasts, a follower drops late
+//!   answers with such a term.
 //! - A caller that stops ticking a leader suspends its lease, which would otherwise never end.
 //! - A leader suspends its lease before it tells another node to campaign at once (MsgTimeoutNow),
 //!   because voters do not ignore that campaign.
@@ -39,8 +43,10 @@ const MAX_ROUNDS: usize = 64;
 #[derive(Debug, Default)]
 pub(crate) struct Lease {
     ticks: u64,
-    /// The later of `ticks` and the time given by the driver. Never falls.
+    /// The time that the driver gave last, plus the ticks since then.
     now: u64,
+    /// The time that the driver gave last, if it gives any. Never falls.
+    given_now: Option<u64>,
     /// The number and send time of each unanswered round, oldest first.
     sent: VecDeque<(u64, u64)>,
     /// The lease is valid while `now` is before this time.
@@ -53,7 +59,7 @@ pub(crate) struct Lease {
 impl Lease {
     pub(crate) fn tick(&mut self) {
         self.ticks += 1;
-        self.now = self.now.max(self.ticks);
+        self.now += 1;
     }
 
     /// Returns the number of ticks since this node was started.
@@ -74,8 +80,8 @@ impl Lease {
     }
 
     pub(crate) fn reset(&mut self) {
-        let Lease { ticks, now, promised_until, .. } = *self;
-        *self = Lease { ticks, now, promised_until, ..Lease::default() };
+        let Lease { ticks, now, given_now, promised_until, .. } = *self;
+        *self = Lease { ticks, now, given_now, promised_until, ..Lease::default() };
     }
 
     pub(crate) fn round_begins(&mut self, round: u64) {
@@ -85,7 +91,8 @@ impl Lease {
         if self.sent.len() == MAX_ROUNDS {
             self.sent.pop_front();
         }
-        self.sent.push_back((round, self.now));
+        // The ticks since the driver's time may have waited in a queue, and taken no time at all.
+        self.sent.push_back((round, self.given_now.unwrap_or(self.now)));
     }
 }
 
@@ -134,9 +141,18 @@ impl<S: Storage> Raft<S> {
     /// *Seam.* Sets the current time, in whole ticks since the start of this node. Only leases use
     /// it. A driver whose ticks may be late (the machine slept, or the loop was stuck) calls this
     /// before a read. Without it, time advances by one per tick.
+    ///
+    /// From the first call on, a lease starts at the time that was given last. So call this before
+    /// each tick, too.
     pub fn set_now(&mut self, now: u64) {
         let lease = &mut self.reads.lease;
-        lease.now = lease.now.max(now);
+        if lease.given_now.is_none() && now < lease.now {
+            // The rounds so far were timed by ticks, which turn out to be ahead.
+            lease.until = 0;
+            lease.sent.clear();
+        }
+        lease.now = now.max(lease.given_now.unwrap_or(0));
+        lease.given_now = Some(lease.now);
     }
 
     /// *Seam.* Ends the lease and prevents new ones, so that reads ask a quorum again. Call this

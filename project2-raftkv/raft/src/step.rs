@@ -29,6 +29,9 @@ impl<S: Storage> Raft<S> {
         if asks_for_vote && self.config.check_quorum && self.refuses_to_hear(&m) {
             return Ok(());
         }
+        if self.would_forget_promise(kind, &m) {
+            return Ok(());
+        }
         let current = self.meet_term(kind, &m);
         self.learn_commit(&m)?;
         if !current {
@@ -77,6 +80,26 @@ impl<S: Storage> Raft<S> {
             }
         }
         Ok(())
+    }
+
+    /// Returns whether a message is a late answer whose term would end this follower's promise.
+    ///
+    /// A node that enters a higher term forgets its leader, and then grants votes while that
+    /// leader's lease still runs. A follower waits for no answer, so it can drop this one. It learns
+    /// the term from that term's leader, or from a candidate when the promise has ended.
+    fn would_forget_promise(&self, kind: MessageType, m: &Message) -> bool {
+        use MessageType as T;
+        let is_answer = matches!(
+            kind,
+            T::MsgRequestVoteResponse
+                | T::MsgRequestPreVoteResponse
+                | T::MsgAppendResponse
+                | T::MsgHeartbeatResponse
+                | T::MsgReadIndexResp
+        );
+        let has_promised =
+            self.reads.lease.has_promised() || self.reads.may_have_promised(&self.config);
+        is_answer && m.term > self.term && self.role == Role::Follower && has_promised
     }
 
     /// Applies the term rules. Returns whether to handle the message: only messages of this node's

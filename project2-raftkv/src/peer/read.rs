@@ -94,6 +94,9 @@ impl<N: RaftNode> Peer<N> {
 
     /// Grants the reads whose index is applied, if there are any.
     pub(super) fn grant_reads(&mut self, round: &mut Round) {
+        // A store that is full takes no Ready, so `handle_ready` may not have seen the new term. A
+        // grant would carry that term, and a write that was decided from the old data would pass.
+        self.drop_reads_of_the_deposed(round);
         if self.reads.at.front().is_some_and(|(index, _)| *index <= self.applied) {
             self.grant(round);
         }
