@@ -12,6 +12,7 @@
 //! | `01 02 region 04` | kv | the copy of `RaftLocalState` with an installed snapshot |
 //! | `01 02 region 06 part` | kv | parts of an incoming snapshot (only here; TiKV uses files) |
 //! | `01 02 region 07` | kv | the progress of an installation in several steps (only here) |
+//! | `01 02 region 08` | kv | `CommittedEntry`: one at or after a destroyed peer's removal (only here) |
 //! | `01 03 region 01` | kv | `RegionLocalState`: the region, and its peer's state |
 //! | `01 06` | raft | the current epoch of the journal (only here) |
 //! | `01 07` | raft | the last epoch that has a mark in the journal (only here) |
@@ -47,6 +48,7 @@ const APPLY_STATE_SUFFIX: u8 = 0x03;
 const SNAPSHOT_RAFT_STATE_SUFFIX: u8 = 0x04;
 const SNAPSHOT_PART_SUFFIX: u8 = 0x06;
 const SNAPSHOT_INSTALL_SUFFIX: u8 = 0x07;
+const REMOVAL_COMMIT_SUFFIX: u8 = 0x08;
 const REGION_STATE_SUFFIX: u8 = 0x01;
 
 fn key(kind: u8, region: u64, suffix: u8) -> Vec<u8> {
@@ -90,6 +92,11 @@ pub fn raft_range(region: u64) -> KeyRange {
     KeyRange { start: key(RAFT_PREFIX, region, 0), end: key(RAFT_PREFIX, region, 0xff) }
 }
 
+/// Returns the range that contains the [`raft_range`] of every region.
+pub(crate) fn all_raft_ranges() -> KeyRange {
+    KeyRange { start: vec![LOCAL_PREFIX, RAFT_PREFIX], end: vec![LOCAL_PREFIX, RAFT_PREFIX + 1] }
+}
+
 /// Returns the region of a key in a [`raft_range`], or `None` for a key of another kind.
 pub(crate) fn region_of(key: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(*key.strip_prefix(&[LOCAL_PREFIX, RAFT_PREFIX])?.first_chunk()?))
@@ -121,6 +128,11 @@ pub fn snapshot_parts(region: u64) -> KeyRange {
 /// Returns the key of the progress of an installation in several steps.
 pub fn snapshot_install_key(region: u64) -> Vec<u8> {
     key(RAFT_PREFIX, region, SNAPSHOT_INSTALL_SUFFIX)
+}
+
+/// Returns the key of the `CommittedEntry` that a store keeps beside a tombstone.
+pub fn removal_commit_key(region: u64) -> Vec<u8> {
+    key(RAFT_PREFIX, region, REMOVAL_COMMIT_SUFFIX)
 }
 
 /// Returns the key of a peer's `RegionLocalState`.

@@ -1,19 +1,38 @@
 //! An incoming snapshot: tracks the received parts, and checks them against the label.
+//!
+//! A peer collects one snapshot at a time, and parts belong together only if their whole labels are
+//! equal. An index is not enough: each store removes expired values by itself, without a log entry,
+//! so two snapshots at one index can differ.
+//!
+//! | a part has | the store |
+//! |---|---|
+//! | the same label ([`Incoming::has_label_of`]) | adds it, whichever leader has sent it |
+//! | an earlier sender's term, or the same and a lower index ([`Incoming::outranks`]) | drops it |
+//! | any other label | drops the staged parts, and begins again |
+//!
+//! The term comes before the index, because a new leader may have applied less than the old one. It
+//! keeps sending that snapshot, and half of a dead leader's would block it forever.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use proto::eraftpb::Snapshot;
 use proto::raft_serverpb::{RaftMessage, RaftSnapshotData};
 use raftcore::{Index, Term};
 use standalone::engine::{CF_DEFAULT, DATA_CFS, WriteBatch};
 
 use super::label;
 use super::part::{self, Part};
+use super::staged::Files;
 use crate::keys;
 use crate::region::data_spans;
 
 /// The maximum number of parts of a snapshot. The state of each part is kept in memory.
 const MAX_PARTS: u32 = 1 << 20;
+
+/// The ticks without a part after which a snapshot is abandoned: 150 s on a server. A slow stream
+/// must not lose its earlier parts, and the transport waits for up to 120 s.
+const MAX_IDLE_TICKS: u64 = 3_000;
 
 /// The result of receiving a part.
 #[derive(Debug, PartialEq)]
@@ -44,14 +63,26 @@ pub struct Incoming {
     part_count: Option<u32>,
     parts: BTreeMap<u32, Known>,
     bytes: u64,
+    /// The ticks since the last part. `0 ..= MAX_IDLE_TICKS`
+    idle_ticks: u64,
+}
+
+fn snapshot_of(message: &RaftMessage) -> Option<&Snapshot> {
+    message.message.as_ref()?.snapshot.as_ref()
+}
+
+/// Returns the sender's term and the snapshot's index.
+fn rank(message: &RaftMessage) -> (Term, Index) {
+    let term = message.message.as_ref().map_or(0, |message| message.term);
+    let metadata = snapshot_of(message).and_then(|snapshot| snapshot.metadata.as_ref());
+    (term, metadata.map_or(0, |metadata| metadata.index))
 }
 
 impl Incoming {
     /// Creates the state for the snapshot in this message, before any part has arrived. Returns
     /// `None` if the message has no valid label.
     pub fn new(message: RaftMessage) -> Option<Incoming> {
-        let snapshot = message.message.as_ref()?.snapshot.as_ref()?;
-        let (metadata, _) = label(snapshot)?;
+        let (metadata, _) = label(snapshot_of(&message)?)?;
         let at = (metadata.index, metadata.term);
         Some(Incoming {
             message,
@@ -59,6 +90,7 @@ impl Incoming {
             part_count: None,
             parts: BTreeMap::new(),
             bytes: 0,
+            idle_ticks: 0,
         })
     }
 
@@ -72,10 +104,35 @@ impl Incoming {
         self.bytes
     }
 
+    /// Returns true if the part that comes with this message belongs to this snapshot.
+    pub fn has_label_of(&self, message: &RaftMessage) -> bool {
+        snapshot_of(message) == snapshot_of(&self.message)
+    }
+
+    /// Returns true if this message is late: it is from an earlier leader, or has an earlier
+    /// snapshot of the same leader.
+    pub fn outranks(&self, message: &RaftMessage) -> bool {
+        rank(&self.message) > rank(message)
+    }
+
+    /// Counts a tick of a peer with this commit index. Returns true if the snapshot is abandoned,
+    /// because the peer has caught up without it, or because its parts have stopped coming. The
+    /// caller then drops this state and the staged parts (R15).
+    pub fn tick(&mut self, committed: Index) -> bool {
+        self.idle_ticks += 1;
+        self.last_included.0 <= committed || self.idle_ticks >= MAX_IDLE_TICKS
+    }
+
     /// Accepts a part together with its message, and stages it in `kv` if it is new.
     pub fn accept(&mut self, message: RaftMessage, data: &Bytes, kv: &mut WriteBatch) -> Received {
-        // Keep the newest message, because its sender may have a newer term now.
-        self.message = message;
+        if !self.has_label_of(&message) {
+            return Received::Contradictory;
+        }
+        self.idle_ticks = 0;
+        // Keep the message with the latest term. Consensus would refuse that of an earlier one.
+        if !self.outranks(&message) {
+            self.message = message;
+        }
         let Some(part) = Part::decode(data) else { return Received::Damaged };
         let cf = part.body.first().map_or(usize::MAX, |&cf| usize::from(cf));
         let sane = part.of <= MAX_PARTS && cf < DATA_CFS.len() && self.is_in_region(&part.body);
@@ -102,7 +159,7 @@ impl Incoming {
     }
 
     fn label(&self) -> Option<RaftSnapshotData> {
-        Some(label(self.message.message.as_ref()?.snapshot.as_ref()?)?.1)
+        Some(label(snapshot_of(&self.message)?)?.1)
     }
 
     /// Returns true if a part has only keys of the label's region. Any other key would replace data
@@ -117,17 +174,10 @@ impl Incoming {
     /// Returns true if the sizes and checksums of all parts match the label. The checksum of a file
     /// can be computed from those of its parts, so no data is read again.
     fn as_labelled(&self) -> bool {
-        let Some(data) = self.label() else { return false };
-        let mut files = DATA_CFS.map(|_| (crc32fast::Hasher::new(), 0u64));
+        let mut files = Files::default();
         for known in self.parts.values() {
-            let piece = crc32fast::Hasher::new_with_initial_len(known.crc, known.len);
-            files[known.cf].0.combine(&piece);
-            files[known.cf].1 += known.len;
+            files.add(known.cf, known.crc, known.len);
         }
-        let wanted = data.meta.unwrap_or_default().cf_files;
-        wanted.len() == DATA_CFS.len()
-            && DATA_CFS.iter().zip(files).zip(&wanted).all(|((&cf, (crc, len)), file)| {
-                file.cf == cf && file.size == len && file.checksum == crc.finalize()
-            })
+        self.label().is_some_and(|data| files.are_those_of(&data))
     }
 }

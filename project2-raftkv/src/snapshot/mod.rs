@@ -12,14 +12,14 @@
 //!    part has some pairs of one column family and a checksum ([`part`]). Snapshots use a separate
 //!    connection, so that they do not delay heartbeats.
 //! 3. **Receive** ([`Incoming`]). Parts are staged in the data engine under local keys. They may
-//!    arrive several times, in any order, and from an earlier attempt. When all parts have arrived
-//!    and match the label, `MsgSnapshot` goes to Raft, which decides whether to accept the
-//!    snapshot.
+//!    arrive several times, in any order, and from an earlier attempt with the same label. When
+//!    all parts have arrived and match the label, `MsgSnapshot` goes to Raft, which decides whether
+//!    to accept the snapshot.
 //! 4. **Install** ([`Install`]). A small snapshot is installed in one transaction, and a large one
 //!    in several steps under `PeerState::Applying`. After a crash, the next start completes the
 //!    installation before it serves requests.
 //! 5. **Release**. The sender drops its view after a while. The staged parts are removed by the
-//!    installation, by a newer snapshot, or at a restart.
+//!    installation, by another snapshot, when they are abandoned, or at a restart.
 //!
 //! Lost parts are not requested again. The sender learns that the transfer failed, or it gives up
 //! after a while. Raft then probes, finds that the follower is still behind, and sends the snapshot
@@ -31,6 +31,7 @@ mod incoming;
 mod install;
 pub mod part;
 mod source;
+mod staged;
 
 use proto::eraftpb;
 use proto::metapb::{Peer, PeerRole, Region};
@@ -39,6 +40,7 @@ use proto::raft_serverpb::RaftSnapshotData;
 pub use incoming::{Incoming, Received};
 pub use install::{Install, resume};
 pub use source::{Parts, SnapSource};
+pub use staged::remove_staged_parts;
 
 #[allow(deprecated)]
 pub use crate::former::snapshot::*;

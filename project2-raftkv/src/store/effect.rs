@@ -93,7 +93,7 @@ impl RegionJob {
             RegionJob::Build { region, part_bytes } => {
                 JobDone::Built(SnapSource::build(kv, *region, *part_bytes).map(Arc::new))
             }
-            RegionJob::Install(install) => JobDone::Installed(install.run(kv)),
+            RegionJob::Install(install) => JobDone::Installed(install.check_and_run(kv)),
         }
     }
 }

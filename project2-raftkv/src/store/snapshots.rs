@@ -59,15 +59,14 @@ impl Store {
         if region.id != message.region_id || !is_ours {
             return Ok(());
         }
-        let at = (metadata.index, metadata.term);
         let incoming = self.transfers.incoming.take();
         let mut incoming = match incoming {
-            Some(known) if known.at() > at => {
+            Some(known) if known.has_label_of(&message) => known,
+            Some(known) if known.outranks(&message) => {
                 // This is a late part of an older snapshot.
                 self.transfers.incoming = Some(known);
                 return Ok(());
             }
-            Some(known) if known.at() == at => known,
             other => {
                 if other.is_some() {
                     self.forget_parts();
@@ -193,6 +192,10 @@ impl Store {
 
     /// Ends transfers that make no progress, and drops unused snapshots.
     pub(super) fn tick_transfers(&mut self) {
+        let committed = self.peer.status().committed;
+        if self.transfers.incoming.take_if(|incoming| incoming.tick(committed)).is_some() {
+            self.forget_parts();
+        }
         let patience = self.config.snapshot_patience;
         for (to, mut ticks) in mem::take(&mut self.transfers.stalled_ticks_by_receiver) {
             ticks += 1;

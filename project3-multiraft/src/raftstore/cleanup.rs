@@ -11,6 +11,9 @@ const MAX_KEYS_PER_DELETION: u64 = 4096;
 /// is durable and removes the apply state. As long as the apply state exists, a restart must call
 /// this again.
 ///
+/// Staged parts of a snapshot stay, because they may be those of a newer peer by now. The store
+/// removes a peer's own parts when it closes that peer.
+///
 /// # Errors
 /// The engine cannot read or write its file.
 pub fn destroy(kv: &Engine, region: &Region) -> Result<()> {
@@ -18,7 +21,6 @@ pub fn destroy(kv: &Engine, region: &Region) -> Result<()> {
     let mut last = WriteBatch::new();
     last.delete(CF_DEFAULT, keys::apply_state_key(region.id));
     last.delete(CF_DEFAULT, keys::snapshot_raft_state_key(region.id));
-    last.delete_range(CF_DEFAULT, keys::snapshot_parts(region.id));
     Ok(kv.write(&last, Durability::Immediate)?)
 }
 

@@ -71,6 +71,11 @@ impl<N: MembershipNode> MultiStore<N> {
         if replica.peer.status().leader_id != raftcore::NOBODY {
             self.upkeep.closed_follower = Some((region, self.ticks));
         }
+        // The job that removes a peer's data cannot do this: a newer peer may stage parts before it
+        // runs.
+        if replica.transfers.incoming.is_some() || replica.transfers.offered {
+            self.forget_parts(region);
+        }
         // A leader may be destroyed before it has stepped down.
         if let Some(told) = replica.told.take() {
             let view = PeerView { is_leader: false, leader: None, ..told };

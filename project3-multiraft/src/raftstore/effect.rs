@@ -77,8 +77,8 @@ impl From<Job> for Effect {
 /// store asks again.
 #[derive(Debug, Clone, PartialEq)]
 pub enum ToScheduler {
-    /// A leader's heartbeat for its region. The response goes to
-    /// [`operator`](super::MultiStore::operator).
+    /// A leader's heartbeat for its region, or a question with `asking_peer` and no leader. The
+    /// response goes to [`operator`](super::MultiStore::operator).
     Region(pdpb::RegionHeartbeatRequest),
     /// A request for the ids of a split. The response goes to
     /// [`split_ids`](super::MultiStore::split_ids).
@@ -136,7 +136,9 @@ impl Job {
                 let source = SnapSource::build(kv, *region, *part_bytes);
                 JobDone::Built(*region, source.map(Arc::new))
             }
-            Job::Install(install) => JobDone::Installed(install.region_id, install.run(kv)),
+            Job::Install(install) => {
+                JobDone::Installed(install.region_id, install.check_and_run(kv))
+            }
             Job::Destroy(region) => JobDone::Destroyed(region.id, cleanup::destroy(kv, region)),
             Job::Sweep(region) => JobDone::Swept(cleanup::sweep(kv, region)),
             Job::SplitCheck { region, split_bytes } => {

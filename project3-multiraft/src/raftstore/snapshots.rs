@@ -85,14 +85,13 @@ impl<N: MembershipNode> MultiStore<N> {
             return Ok(());
         }
         let Some(replica) = self.replicas.get_mut(&id) else { return Ok(()) };
-        let at = (metadata.index, metadata.term);
         let mut incoming = match replica.transfers.incoming.take() {
-            Some(known) if known.at() > at => {
+            Some(known) if known.has_label_of(&message) => known,
+            Some(known) if known.outranks(&message) => {
                 // This is a late part of an older snapshot.
                 replica.transfers.incoming = Some(known);
                 return Ok(());
             }
-            Some(known) if known.at() == at => known,
             _ => {
                 // Remove the parts of an earlier attempt, which may be from before a restart.
                 self.data.delete_range(CF_DEFAULT, keys::snapshot_parts(id));
@@ -115,7 +114,7 @@ impl<N: MembershipNode> MultiStore<N> {
         Ok(())
     }
 
-    fn forget_parts(&mut self, region: u64) {
+    pub(super) fn forget_parts(&mut self, region: u64) {
         self.data.delete_range(CF_DEFAULT, keys::snapshot_parts(region));
         if let Some(replica) = self.replicas.get_mut(&region) {
             replica.transfers.staged = 0;
@@ -324,6 +323,11 @@ impl<N: MembershipNode> MultiStore<N> {
     pub(super) fn tick_transfers(&mut self, region: u64) {
         let patience = self.config.snapshot_patience;
         let Some(replica) = self.replicas.get_mut(&region) else { return };
+        let peer = &replica.peer;
+        let is_abandoned = |incoming: &mut Incoming| incoming.tick(peer.status().committed);
+        if replica.transfers.incoming.take_if(is_abandoned).is_some() {
+            self.data.delete_range(CF_DEFAULT, keys::snapshot_parts(region));
+        }
         for (to, mut ticks) in std::mem::take(&mut replica.transfers.sent) {
             ticks += 1;
             if ticks < patience {
