@@ -40,6 +40,9 @@ impl<N: MembershipNode> MultiStore<N> {
             for outcome in &result.outcomes {
                 self.foresee(region, outcome);
             }
+            if self.replicas.get(&region).is_some_and(|replica| replica.removed) {
+                self.keep_removal_commit(region, self.committed_entry(region));
+            }
             let answers = self.resting.add(self.writes.committing.as_ref(), life, result);
             self.answer_writers(region, life, answers);
         }

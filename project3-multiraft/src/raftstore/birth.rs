@@ -277,7 +277,9 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Tells a peer that it is no longer a member.
     pub(super) fn tell_removed(&mut self, region: &Region, to: Member) {
-        self.tell(region, to, RaftMessage { is_tombstone: true, ..Default::default() });
+        let committed_entry = self.committed_entry(region.id);
+        let message = RaftMessage { is_tombstone: true, committed_entry, ..Default::default() };
+        self.tell(region, to, message);
     }
 
     fn tell(&mut self, region: &Region, to: Member, message: RaftMessage) {
@@ -299,6 +301,7 @@ impl<N: MembershipNode> MultiStore<N> {
         let Some(replica) = self.replicas.get(&message.region_id) else { return };
         let ours = message.to_peer.is_some_and(|to| to.id == replica.me.id);
         if ours && conf_ver(message) > replica.conf_ver() {
+            self.keep_removal_commit(message.region_id, message.committed_entry);
             self.destroy(message.region_id, message.region_epoch);
         }
     }
@@ -317,6 +320,7 @@ impl<N: MembershipNode> MultiStore<N> {
         };
         if every > 0 && is_due {
             self.ask_others(region);
+            self.ask_scheduler(region);
         }
     }
 

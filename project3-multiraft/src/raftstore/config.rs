@@ -47,7 +47,7 @@ pub struct Config {
     /// Ticks between two heartbeats of a leader to the scheduler. A change is reported at once.
     pub heartbeat_ticks: u64,
     /// Ticks without a leader after which a peer asks the other members whether it is still one of
-    /// them.
+    /// them. In a server, it also asks the scheduler.
     pub stale_ticks: u64,
     /// Ticks without work after which a region goes to sleep. 0 disables sleeping.
     pub sleep_ticks: u64,
@@ -104,6 +104,7 @@ impl<N: MembershipNode> MultiStore<N> {
         let mut store = Self::open(kv, log, config, make, now)?;
         store.set_budget(budget);
         store.commit_lazily();
+        store.upkeep.asks_scheduler = true;
         Ok(store)
     }
 }

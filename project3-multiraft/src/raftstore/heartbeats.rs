@@ -121,10 +121,14 @@ impl<N: MembershipNode> MultiStore<N> {
     ///
     /// The operator wakes the region. It is ignored if the store does not lead the region, or if
     /// the region has changed since the scheduler saw it. A split without keys is made at the
-    /// region's middle. An operator of another cluster's scheduler has no effect.
+    /// region's middle. An operator of another cluster's scheduler has no effect. The answer to
+    /// a peer's question (`forgotten`) comes here, too, and wakes nothing.
     pub fn operator(&mut self, operator: pdpb::RegionHeartbeatResponse) {
         if operator.header.as_ref().is_some_and(|from| from.cluster_id != self.config.cluster_id) {
             return;
+        }
+        if let Some(known) = &operator.known_region {
+            return self.hear_known_region(known);
         }
         self.wake(operator.region_id);
         let Some(header) = self.header(operator.region_id, operator.region_epoch) else { return };

@@ -15,6 +15,8 @@
 //! | `changes` | the effects of an applied change on its peer: new members, new regions |
 //! | `actions` | [the actions](#actions) that the holes of a peer's life choose from |
 //! | `birth`, `death` | creating peers for messages, and destroying peers |
+//! | `witness` | a tombstone tells candidates that its removal is committed |
+//! | `forgotten` | a removed peer finds the current members through the scheduler |
 //! | `snapshots` | sending, receiving and installing snapshots |
 //! | `round` | the round, and the order of its effects |
 //! | `ids` | the ids in use here: reported to the scheduler, refused in splits |
@@ -130,6 +132,7 @@ pub mod cleanup;
 mod config;
 mod death;
 pub mod effect;
+mod forgotten;
 mod handover;
 mod heartbeats;
 mod idle;
@@ -152,12 +155,13 @@ mod sizes;
 mod snapshots;
 pub mod split_check;
 mod ticks;
+mod witness;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use proto::metapb::Region;
-use proto::raft_serverpb::RaftMessage;
+use proto::raft_serverpb::{CommittedEntry, RaftMessage};
 use raftkv::Result;
 use raftkv::log_store::{LogBatch, LogStore};
 use raftkv::observer::PeerObserver;
@@ -252,6 +256,10 @@ struct Upkeep {
     is_raw_only: bool,
     /// The region of the last closed peer that knew a leader, and the tick at which it was closed.
     closed_follower: Option<(u64, u64)>,
+    /// The entries that tombstones name, by region; see `witness`.
+    removal_commits: BTreeMap<u64, CommittedEntry>,
+    /// True if a peer that may have been removed also asks the scheduler; see `forgotten`.
+    asks_scheduler: bool,
 }
 
 impl<N: MembershipNode> MultiStore<N> {
@@ -320,10 +328,13 @@ impl<N: MembershipNode> MultiStore<N> {
         if message.region_id == 0 || self.is_for_another_region(&message) {
             return Ok(());
         }
+        self.refuse_vote_as_tombstone(&message);
         let Some(message) = self.admit(message)? else { return Ok(()) };
         let region = message.region_id;
         self.woken_by(&message);
         if let Some(replica) = self.replicas.get_mut(&region) {
+            let conf_ver = message.region_epoch.map_or(0, |epoch| epoch.conf_ver);
+            replica.seen_conf_ver = replica.seen_conf_ver.max(conf_ver);
             if let Some(from) = message.from_peer {
                 replica.heard.insert(from.id, self.now);
                 if replica.created_by == 0 && !replica.is_initialised() {
@@ -361,11 +372,14 @@ impl<N: MembershipNode> MultiStore<N> {
             {
                 if ready > 0 {
                     replica.peer.on_persisted(ready, &mut self.round)?;
-                } else if let Some(asked) = replica.asked.take() {
-                    // The uninitialized peer had not answered this vote request when the split
-                    // replaced it. The old peer's term and vote are durable now, so ask the new
-                    // peer.
-                    replica.peer.step(asked)?;
+                } else {
+                    replica.awaits_first_state = false;
+                    if let Some(asked) = replica.asked.take() {
+                        // The uninitialized peer had not answered this vote request when the split
+                        // replaced it. The old peer's term and vote are durable now, so ask the
+                        // new peer.
+                        replica.peer.step(asked)?;
+                    }
                 }
                 self.busy.insert(region);
             }

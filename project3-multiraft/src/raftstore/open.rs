@@ -92,6 +92,7 @@ impl<N: MembershipNode> MultiStore<N> {
         for local in states {
             store.find(kv, local)?;
         }
+        snapshot::remove_staged_parts(kv)?;
         Ok(store)
     }
 
@@ -116,6 +117,7 @@ impl<N: MembershipNode> MultiStore<N> {
         let known = known.unwrap_or_default();
         if state == PeerState::Tombstone {
             self.mend(kv, &region, true, applied, known)?;
+            self.load_removal_commit(kv, region.id)?;
             self.tombstones.insert(region.id, region);
             return Ok(());
         }

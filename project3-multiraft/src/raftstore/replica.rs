@@ -53,9 +53,14 @@ pub(super) struct Replica<N: MembershipNode> {
     /// The store whose message created this peer; 0 if a split did, or if it was opened from the
     /// disk.
     pub created_by: u64,
+    /// The largest `conf_ver` in a message that has reached this peer.
+    pub seen_conf_ver: u64,
     /// The last vote request to an uninitialized peer. If a split replaces the peer before its
     /// response is durable, the new peer gets the request again.
     pub asked: Option<RaftMessage>,
+    /// True while the term or the vote that a split has copied may not be durable. The node takes
+    /// its first state for durable, so no Ready is taken until then.
+    pub awaits_first_state: bool,
     /// Requests that are held until they can be served.
     pub retries: RetryQueue,
     pub transfers: Transfers,
@@ -108,7 +113,9 @@ impl<N: MembershipNode> Replica<N> {
             life,
             claimed: Default::default(),
             created_by: 0,
+            seen_conf_ver: 0,
             asked: None,
+            awaits_first_state: false,
             retries: RetryQueue::default(),
             transfers: Transfers::default(),
             durable_applied,
@@ -131,6 +138,11 @@ impl<N: MembershipNode> Replica<N> {
             sleep: Sleep::default(),
             leader_may_sleep: false,
         }
+    }
+
+    /// Gives the store's time to the node, which counts in ticks of this length since it began.
+    pub fn set_now(&mut self, now: Micros, tick: Micros) {
+        self.peer.node_mut().set_now((now - self.began) / tick);
     }
 
     /// Returns the region as the peer knows it. An uninitialized peer's region has no members.

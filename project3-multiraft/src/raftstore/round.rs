@@ -21,10 +21,11 @@ use std::mem;
 
 use proto::eraftpb::MessageType;
 use proto::raft_serverpb::RaftMessage;
-use raftcore::Index;
+use raftcore::{Index, NOBODY};
 use raftkv::log_store::{LogBatch, LogOp};
 use raftkv::observer::PeerView;
 use raftkv::peer::GcLimits;
+use raftkv::peer_storage::INIT_TERM;
 use raftkv::pipeline::{LogWrites, ReadyId, Unsynced};
 use raftkv::store::limits::GATHERED_BYTES;
 use raftkv::{Life, RegionId, Result};
@@ -83,11 +84,12 @@ impl<N: MembershipNode> MultiStore<N> {
     }
 
     fn poll_region(&mut self, region: u64) -> Result<()> {
-        while let Some(replica) = self.replicas.get_mut(&region) {
+        while let Some(replica) = self.replicas.get_mut(&region)
+            && !replica.awaits_first_state
+        {
             // Set the time before a read relies on a lease. There are no ticks while the region is
             // asleep or the process is suspended.
-            let now = (self.now - replica.began) / self.config.tick;
-            replica.peer.node_mut().set_now(now);
+            replica.set_now(self.now, self.config.tick);
             let more = replica.peer.handle_ready(&mut self.round)?;
             self.resting.needed |= replica.peer.has_readers();
             if let Some(ready) = self.round.ready.take() {
@@ -214,6 +216,9 @@ impl<N: MembershipNode> MultiStore<N> {
             self.durable(region, life, upto);
         }
         let (after, born) = (mem::take(&mut self.after_data), mem::take(&mut self.born));
+        if !after.is_empty() {
+            self.hold_copied_votes(&born);
+        }
         self.write_log(after, born);
         if cleared {
             // Remove a destroyed peer's data after its log. While the data exists, a restart knows
@@ -223,6 +228,18 @@ impl<N: MembershipNode> MultiStore<N> {
             self.pipeline().start(done.jobs);
         }
         Ok(())
+    }
+
+    /// Keeps these new peers silent until their first state is written, if it has the term of an
+    /// uninitialized peer. That peer's own write may still be under way, and a vote that left
+    /// before it could be given again after a crash.
+    fn hold_copied_votes(&mut self, born: &[ReadyId]) {
+        for (region, life, _) in born {
+            let here = self.replicas.get_mut(region).filter(|replica| replica.life == *life);
+            let Some(replica) = here else { continue };
+            let first = replica.peer.node().storage().raft_state().hard_state.unwrap_or_default();
+            replica.awaits_first_state = (first.term, first.vote) != (INIT_TERM, NOBODY);
+        }
     }
 
     /// Reports that a region's data is durable up to this applied index. Its log may be truncated

@@ -66,6 +66,7 @@ impl<N: MembershipNode> MultiStore<N> {
             let Some(replica) = self.replicas.get_mut(&region) else { continue };
             let is_awake = !replica.sleep.asleep();
             if is_awake {
+                replica.set_now(self.now, self.config.tick);
                 replica.peer.tick(self.now, &mut self.round)?;
                 self.busy.insert(region);
             }

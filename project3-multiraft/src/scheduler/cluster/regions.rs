@@ -20,7 +20,8 @@ use crate::scheduler::{Millis, saved};
 const FRAMING: usize = 8;
 
 impl Cluster {
-    /// Handles a leader's report about its region. Orders for the leader go to the outbox.
+    /// Handles a leader's report about its region. Orders for the leader go to the outbox. So does
+    /// the answer to an `asking_peer`, whose request changes nothing.
     ///
     /// # Errors
     /// The report is malformed, or older than the known region. Then the map is unchanged.
@@ -30,6 +31,9 @@ impl Cluster {
         now: Millis,
     ) -> Result<(), Error> {
         self.check_open(request.header.as_ref())?;
+        if let Some(peer) = request.asking_peer {
+            return self.tell_region(request.region.map_or(0, |region| region.id), peer);
+        }
         let Some(info) = RegionInfo::from_heartbeat(request) else {
             let text =
                 "a report has a region with an epoch and a range, and one of its peers as leader";
@@ -42,6 +46,18 @@ impl Cluster {
         self.accept(info)?;
         self.cut_tail(id);
         self.dispatch(id, now);
+        Ok(())
+    }
+
+    /// Sends the known region to a peer that may have been removed from it.
+    fn tell_region(&mut self, id: u64, to: Peer) -> Result<(), Error> {
+        let known = self.regions.get(id).ok_or_else(|| no_region(id))?;
+        self.outbox.orders.push(pdpb::RegionHeartbeatResponse {
+            region_id: id,
+            target_peer: Some(to),
+            known_region: Some(known.region.clone()),
+            ..Default::default()
+        });
         Ok(())
     }
 

@@ -168,8 +168,8 @@ impl Pd for Service {
             while let Ok(Some(report)) = reports.message().await {
                 // A store of another cluster may have the same id as one of ours.
                 let is_ours = report.header.is_some_and(|header| header.cluster_id == ours);
-                if let Some(leader) = report.leader.filter(|_| is_ours) {
-                    driver.connect(leader.store_id, &orders);
+                if let Some(sender) = report.leader.or(report.asking_peer).filter(|_| is_ours) {
+                    driver.connect(sender.store_id, &orders);
                 }
                 let id = report.region.as_ref().map_or(0, |region| region.id);
                 let told = driver.tell(|cluster, times| {

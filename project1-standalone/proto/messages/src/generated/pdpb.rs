@@ -716,6 +716,9 @@ pub struct RegionHeartbeatRequest {
     /// The leader's term. If two leaders report the same epoch, the higher term wins.
     #[prost(uint64, tag = "14")]
     pub term: u64,
+    /// Our own, instead of `leader`: a peer that reports nothing, and asks for the region's members.
+    #[prost(message, optional, tag = "1000")]
+    pub asking_peer: ::core::option::Option<super::metapb::Peer>,
 }
 /// Add, promote, demote or remove one peer.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -772,6 +775,9 @@ pub struct RegionHeartbeatResponse {
     pub split_region: ::core::option::Option<SplitRegion>,
     #[prost(message, optional, tag = "9")]
     pub change_peer_v2: ::core::option::Option<ChangePeerV2>,
+    /// Our own, instead of a command: the scheduler's region, for the `asking_peer` in `target_peer`.
+    #[prost(message, optional, tag = "1000")]
+    pub known_region: ::core::option::Option<super::metapb::Region>,
 }
 /// A leader wants to split its region and needs ids for the new one.
 #[derive(Clone, PartialEq, ::prost::Message)]

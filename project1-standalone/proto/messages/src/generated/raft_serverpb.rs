@@ -28,6 +28,21 @@ pub struct RaftMessage {
     pub end_key: ::prost::bytes::Bytes,
     #[prost(message, optional, tag = "10")]
     pub extra_msg: ::core::option::Option<ExtraMessage>,
+    /// Our own, with is_tombstone: an entry at or after the receiver's removal, if the sender knows one.
+    #[prost(message, optional, tag = "1000")]
+    pub committed_entry: ::core::option::Option<CommittedEntry>,
+}
+/// Our own: names a committed entry of a region's log. A store keeps one beside a tombstone.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CommittedEntry {
+    #[prost(uint64, tag = "1")]
+    pub index: u64,
+    /// The term of the entry.
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+    /// The term of a peer that knew of the commit. The entry was committed in this term or before it.
+    #[prost(uint64, tag = "3")]
+    pub known_in_term: u64,
 }
 /// A message between stores about a peer, outside the Raft protocol.
 #[derive(Clone, PartialEq, ::prost::Message)]
