@@ -178,7 +178,7 @@ readme.gitignore() { # Students commit all files, and a new playground writes 50
 
 # The first tier's share of `tests.others`. Naming targets keeps its packages, and so its builds.
 quick.units() { other_tests --lib --bins; }
-quick.simulations() { other_tests --test={accidents,book,catch_up,clients,failure_texts,repairs,traces}; }
+quick.simulations() { other_tests --test={accidents,book,catch_up,clients,failure_texts,repairs,stories,traces}; }
 quick.bank() { other_tests --test main -- a_bank_under_kill_9_and_splits; }
 quick.released() { other_tests --test main -- cluster::released; }
 
