@@ -56,6 +56,7 @@ const TITLES: [(&str, &str); 33] = [
     ("thesis 6.4.1", "reads by a lease"),
     ("thesis 9.6", "PreVote"),
     ("thesis 10.2.1", "writing and sending at once"),
+    ("thesis 10.2.2", "batching and pipelining"),
 ];
 
 fn root() -> PathBuf {

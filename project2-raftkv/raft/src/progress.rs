@@ -17,7 +17,7 @@
 //!   one follows when the member answers the append or a heartbeat. The heartbeat is needed because
 //!   the append or its answer may be lost.
 //! - **Replicate**: the logs agree. Appends follow each other without waiting: this is pipelining
-//!   (thesis 10.2.1). `next_index` runs ahead, limited by a window.
+//!   (thesis 10.2.2). `next_index` runs ahead, limited by a window.
 //! - **Snapshot**: a snapshot is on its way, and appends would be useless. This state ends when the
 //!   member acknowledges the snapshot, or when the transport reports the outcome.
 //!
