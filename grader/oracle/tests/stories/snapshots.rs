@@ -37,6 +37,10 @@ fn add_learner(net: &mut Net, region: u64, learner: u64) -> SnapStream {
     net.take_stream(region)
 }
 
+fn part_count(stream: &SnapStream) -> u32 {
+    stream.source.parts().next_part().unwrap().unwrap().of
+}
+
 #[test]
 fn a_value_that_expires_between_two_attempts_costs_no_other_key() {
     let mut net = Net::new(4, 3);
@@ -50,6 +54,14 @@ fn a_value_that_expires_between_two_attempts_costs_no_other_key() {
     net.ticks(240);
     ExpiryCheck::default().run(&net.machines[&1].kv, 100, || true).unwrap();
     net.cut.clear();
+    net.held_streams = Some(Vec::new());
+    // The region sleeps until store 4 is heard again.
+    net.ticks(200);
+    let second = net.take_stream(REGION);
+    assert_eq!(second.source.index(), first.source.index());
+    assert_ne!(second.source.snapshot(), first.source.snapshot());
+    assert_eq!(part_count(&second), part_count(&first), "the count would tell them apart");
+    net.deliver_parts(&second, usize::MAX);
     assert_store_4_has_all_keys(&mut net, REGION, 14);
 }
 
@@ -148,5 +160,11 @@ fn a_split_removes_the_staged_parts_of_the_peer_that_it_replaces() {
     let child = net.take_stream(CHILD);
     net.deliver_parts(&child, 1);
     net.deliver_parts(&parent, usize::MAX);
+    // From now on, the child's leader cannot replace the parts or make them obsolete.
+    net.drops = Box::new(|message| message.region_id == CHILD);
+    net.ticks(4);
+    assert_eq!(net.region(4, CHILD).peers.len(), 4, "the split is applied");
+    assert!(!has_staged_parts(&net.machines[&4].kv, CHILD));
+    net.drops = Box::new(|_| false);
     assert_store_4_has_all_keys(&mut net, CHILD, 24);
 }
