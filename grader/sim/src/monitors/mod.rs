@@ -139,6 +139,7 @@ impl Monitors {
         for region in &shown.removed {
             if let Some(peer) = self.peers.remove(&(node, *region)) {
                 coverage.hit(coverage::DESTROYED);
+                self.map.destroyed(*region);
                 let name = (node, *region, peer.view.peer);
                 self.fresh.insert(name);
                 self.dead.insert(name, peer);

@@ -1,7 +1,7 @@
 //! The map of regions. Regions never overlap on one store, nor in one version of the map. After
 //! recovery, they cover every key exactly once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::broke;
 use crate::cluster::protocol::{NodeId, RegionView};
@@ -66,6 +66,8 @@ pub(super) struct Newest {
     /// The regions, by start key.
     regions: BTreeMap<Vec<u8>, Known>,
     changed: bool,
+    /// The regions that may be missing from `regions`; see [`Newest::destroyed`].
+    unseen: BTreeSet<u64>,
 }
 
 #[derive(Debug, Clone)]
@@ -118,10 +120,17 @@ impl Newest {
         Ok(())
     }
 
+    /// Notes that a node has destroyed its peer of a region. One commit may have applied a split and
+    /// that removal, and then no node has shown the region's new range yet.
+    pub fn destroyed(&mut self, region: u64) {
+        self.unseen.insert(region);
+    }
+
     /// Checks that there is no gap between the regions. A store shows all parts of a split at the
-    /// same time.
+    /// same time, unless it has destroyed one.
     pub fn has_no_gap(&mut self) -> Outcome {
-        if !std::mem::take(&mut self.changed) {
+        self.unseen.retain(|&id| self.regions.values().all(|known| known.region != id));
+        if !self.unseen.is_empty() || !std::mem::take(&mut self.changed) {
             return Ok(());
         }
         let (mut reached, mut last): (Option<&[u8]>, _) = (None, 0);

@@ -83,6 +83,7 @@ fn main() -> ExitCode {
         destroyed_peers_stay_destroyed,
         snapshots_and_compactions_are_not_violations,
         regions_do_not_overlap_and_leave_no_gap,
+        a_split_that_is_applied_together_with_a_removal_leaves_no_gap,
         a_term_keeps_its_first_leader,
         a_sent_vote_binds_its_term,
         the_hard_state_only_moves_forward,

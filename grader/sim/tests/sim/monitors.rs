@@ -276,6 +276,24 @@ pub fn regions_do_not_overlap_and_leave_no_gap() {
     assert!(watch.monitors.covers_all_keys().unwrap_err().to_string().contains("gap"));
 }
 
+pub fn a_split_that_is_applied_together_with_a_removal_leaves_no_gap() {
+    let part = |region, version, start: &str, end: &str| RegionView {
+        region,
+        epoch: (1, version),
+        range: Some((start.as_bytes().to_vec().into(), end.as_bytes().to_vec().into())),
+        ..follower(1, 2, &[1], 1)
+    };
+    for (start, has_gap) in [("k", false), ("l", true)] {
+        let mut watch = Watch::default();
+        watch.try_see(vec![part(1, 1, "", "m"), part(2, 1, "m", "")]).unwrap();
+        let shown = Inspected { regions: vec![part(3, 2, "", "k")], removed: vec![1] };
+        let look = watch.monitors.whole();
+        watch.monitors.observe(1, watch.time, &look, &shown, &mut watch.coverage).unwrap();
+        let on_another_node = RegionView { peer: 2, ..part(1, 2, start, "m") };
+        assert_eq!(watch.try_see(vec![on_another_node]).is_err(), has_gap);
+    }
+}
+
 pub fn a_term_keeps_its_first_leader() {
     let mut leaders = Leaders::default();
     let first = Witness { node: 1, at: 10 };
