@@ -1,5 +1,5 @@
 //! Runs the stores of projects 2 and 3 with damaged files, clock jumps, sick machines, and the
-//! largest keys and values. The storms run them with a server's settings. One of them adds the real
+//! largest keys and values. The storms run them with a server's settings. Two of them add the real
 //! scheduler, and one the transactions of project 4.
 //!
 //! These tests check given code, so they are not graded. `cargo test` runs two seeds of each.
@@ -8,6 +8,7 @@
 #![allow(clippy::duplicate_mod, reason = "each project's adapter includes `files.rs`")]
 
 mod cases;
+mod encounters;
 mod group;
 mod healing;
 mod majority;
@@ -86,6 +87,13 @@ fn main() -> ExitCode {
         suite(
             [storms::tests::<3>(), majority::tests::<3>()].into_iter().flatten().collect(),
             Checked::<project3::store::Life<project3::store::calls::Calls>, true>::default,
+        ),
+        suite(
+            encounters::tests::<3>(),
+            Checked::<
+                project3::store::life::Life<project3::store::calls::Calls, encounters::Server>,
+                true,
+            >::default,
         ),
         suite(healing::tests::<4>(), Checked::<project4::node::Node, true>::default),
     ])

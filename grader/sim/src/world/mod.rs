@@ -14,7 +14,7 @@
 //! - `clients`: sessions that retry as official clients do, and the history of their results.
 //! - `faults`: begins and ends the scheduled faults.
 //! - `operator`: missing, older and damaged files, and clocks that jump.
-//! - `sickness`: disks that hang, and links with little bandwidth.
+//! - `sickness`: disks that hang, workers that fall behind, and links that stall or are slow.
 //! - `finish`: ends all faults and waits for recovery, with a deadline in virtual time. If the
 //!   cluster does not recover, the failure lists what each client and store waits for. Otherwise,
 //!   the checkers run.

@@ -64,6 +64,14 @@ impl Network {
         self.link(from, to).extra = extra;
     }
 
+    /// Lets no later message of this link arrive before `until`, unless it is delayed at random.
+    pub fn stall(&mut self, from: NodeId, to: NodeId, until: Micros) {
+        for channel in [Channel::Raft, Channel::Snapshot] {
+            let last = self.link(from, to).last.entry(channel).or_default();
+            *last = until.max(*last);
+        }
+    }
+
     pub fn limit(&mut self, from: NodeId, to: NodeId, rate: u64) {
         self.link(from, to).rate = rate;
     }

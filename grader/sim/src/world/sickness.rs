@@ -1,10 +1,11 @@
-//! Machines that half work: a disk that hangs, and a link with little bandwidth.
+//! Machines that half work: a disk that hangs, a worker that falls behind, and a link that stalls
+//! or has little bandwidth.
 //!
-//! Unlike a [`Fault`](crate::cluster::faults::Fault), neither stops the store or its heartbeats. So
+//! Unlike a [`Fault`](crate::cluster::faults::Fault), none stops the store or its heartbeats. So
 //! the store must notice by itself that its work makes no progress, or slow progress.
 
 use super::{Due, World};
-use crate::cluster::protocol::{Micros, NodeId};
+use crate::cluster::protocol::{Lane, Micros, NodeId};
 use crate::failure::Outcome;
 
 impl World<'_, '_> {
@@ -20,6 +21,23 @@ impl World<'_, '_> {
     pub(super) fn disk_resumes(&mut self, id: NodeId) -> Outcome {
         let hung = self.nodes.get_mut(&id).and_then(|node| node.hung_jobs.take());
         hung.into_iter().flatten().try_for_each(|(life, job)| self.run_job(id, life, job))
+    }
+
+    /// Makes one worker of a store fall behind: the jobs that it gets from now on begin only after
+    /// this time.
+    pub fn delay_lane(&mut self, id: NodeId, lane: Lane, lasts: Micros) {
+        self.trace_instant(id, format!("the {lane} of n{id} stalls for {} ms", lasts / 1_000));
+        if let Some(node) = self.nodes.get_mut(&id) {
+            let free = node.lanes.entry(lane).or_default();
+            *free = self.now.saturating_add(lasts).max(*free);
+        }
+    }
+
+    /// Stalls the link from one store to another, as TCP does after a loss. The messages that are
+    /// sent from now on arrive after this time, in their order.
+    pub fn stall_link(&mut self, from: NodeId, to: NodeId, lasts: Micros) {
+        self.trace_instant(to, format!("n{from} -> n{to} stalls for {} ms", lasts / 1_000));
+        self.network.stall(from, to, self.now.saturating_add(lasts));
     }
 
     /// Limits each channel from one store to another to this many bytes per second, until the end

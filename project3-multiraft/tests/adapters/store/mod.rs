@@ -12,7 +12,7 @@ mod files;
 #[path = "../../../../project2-raftkv/tests/adapters/jobs.rs"]
 mod jobs;
 #[path = "../../../../project2-raftkv/tests/adapters/life.rs"]
-mod life;
+pub mod life;
 mod look;
 #[path = "../../../../project2-raftkv/tests/adapters/view.rs"]
 mod view;

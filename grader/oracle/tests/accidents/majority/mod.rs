@@ -9,7 +9,7 @@
 //! running for that long.
 
 mod replacement;
-mod scheduler;
+pub mod scheduler;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,0 +1,148 @@
+//! The storm's commands and faults. Some faults come at random, and others are aimed at a moment.
+
+use multiraft::raftstore::keys::encode;
+use multiraft::scheduler::{Change, RegionInfo};
+use sim::cluster::faults::{Chaos, Cut, Fault, Who};
+use sim::cluster::protocol::{Lane, Micros, NodeId};
+use sim::cluster::setup::{MS, SECOND};
+use sim::failure::Outcome;
+
+use super::board::{Moment, board};
+use super::server::LETTERS;
+use super::{STORES, Storm};
+use crate::majority::scheduler::Command;
+
+/// Two clocks differ by up to 22%, and leases allow 25%.
+const CHAOS: Chaos = Chaos { pauses: 3, drifts: 3, drift_ppm: 100_000, ..Chaos::ALL };
+
+/// More regions would make each seed slower, and each of them would meet fewer changes.
+const MAX_REGIONS: usize = 4;
+
+impl Storm<'_, '_> {
+    /// Returns a time of at most `longest`. Short times are as likely as long ones.
+    pub(super) fn some_time(&mut self, longest: Micros) -> Micros {
+        let scale = longest >> self.world.rng().below(5);
+        scale / 2 + self.world.rng().next_u64() % (scale / 2 + 1)
+    }
+
+    pub(super) fn some_store(&mut self) -> NodeId {
+        *self.world.rng().pick(&STORES)
+    }
+
+    fn begin(&mut self, fault: Fault, lasts: Micros) -> Outcome {
+        let number = self.world.fault(fault, Some(lasts))?;
+        self.faults.push(number);
+        Ok(())
+    }
+
+    fn cut(&mut self, one: NodeId, other: NodeId, lasts: Micros) -> Outcome {
+        self.begin(Fault::OneWay(one, other), lasts)?;
+        self.begin(Fault::OneWay(other, one), lasts)
+    }
+
+    fn split(&mut self) {
+        let letter = *self.world.rng().pick(&Vec::from_iter(LETTERS));
+        let mut scheduler = self.scheduler.borrow_mut();
+        if scheduler.cluster.regions().len() < MAX_REGIONS {
+            scheduler.commands.push(Command::Split(encode(&[letter])));
+        }
+    }
+
+    /// Gives a command of an administrator. The scheduler refuses many of them.
+    pub(super) fn administer(&mut self) {
+        let regions: Vec<RegionInfo> = {
+            let scheduler = self.scheduler.borrow();
+            scheduler.cluster.regions().iter().filter(|info| !info.is_tail()).cloned().collect()
+        };
+        if regions.is_empty() {
+            return;
+        }
+        let info = self.world.rng().pick(&regions).clone();
+        let member = self.world.rng().pick(&info.region.peers).store_id;
+        let others: Vec<NodeId> =
+            STORES.into_iter().filter(|&it| info.peer_on(it).is_none()).collect();
+        let change = match self.world.rng().below(20) {
+            0 => return self.split(),
+            1..4 => Change::Transfer { to: member },
+            4..6 => Change::Remove { from: member },
+            _ if others.is_empty() => return,
+            _ => Change::Move { from: member, to: *self.world.rng().pick(&others) },
+        };
+        self.scheduler.borrow_mut().commands.push(Command::Change { region: info.id(), change });
+    }
+
+    /// Begins one fault of any kind.
+    pub(super) fn strike(&mut self) -> Outcome {
+        let store = self.some_store();
+        match self.world.rng().below(10) {
+            0 => {
+                let lasts = self.some_time(8 * SECOND);
+                self.world.delay_lane(store, Lane::Region, lasts);
+            }
+            1 => drop(board(|board| board.expiring.insert(store))),
+            _ => {
+                let drawn = CHAOS.schedule(self.world.rng(), &STORES, 0, 2 * CHAOS.every);
+                if let Some(timed) = drawn.into_iter().next() {
+                    self.begin(timed.fault, timed.lasts)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Stalls a link between two members of a region, for about an election timeout.
+    pub(super) fn stall_a_link(&mut self) {
+        let views = self.world.monitors().views().filter(|(_, view)| view.voters.len() > 1);
+        let links =
+            views.flat_map(|(from, view)| view.voters.iter().map(move |to| (from, to.store)));
+        let links: Vec<(NodeId, NodeId)> = links.filter(|(from, to)| from != to).collect();
+        if !links.is_empty() {
+            let (from, to) = *self.world.rng().pick(&links);
+            let lasts = 100 * MS + self.world.rng().below(700) as u64 * MS;
+            self.world.stall_link(from, to, lasts);
+        }
+    }
+
+    /// Aims a fault at a moment. Returns a store if its death is that fault.
+    pub(super) fn aim(&mut self, moment: Moment) -> Outcome<Option<NodeId>> {
+        match (moment, self.world.rng().below(4)) {
+            (Moment::FirstPart { from, to }, 0) => {
+                // Long enough for the leader to release its snapshot, and to build another one.
+                let lasts = 11 * SECOND + self.some_time(4 * SECOND);
+                board(|board| board.expiring.insert(from));
+                self.cut(from, to, lasts)?;
+            }
+            (Moment::FirstPart { from, to }, 1) => {
+                self.cut(from, to, 10 * MS)?;
+                return Ok(Some(from));
+            }
+            (Moment::FirstPart { from, to }, 2) => {
+                let lasts = self.some_time(4 * SECOND);
+                self.cut(from, to, lasts)?;
+                self.split();
+            }
+            (Moment::FirstPart { to: store, .. }, _) | (Moment::Change { store }, 0) => {
+                let lasts = self.some_time(8 * SECOND);
+                self.world.delay_lane(store, Lane::Region, lasts);
+            }
+            (Moment::Commit { leader }, _) => {
+                // Only some of its last messages have left.
+                for to in STORES {
+                    if self.world.rng().chance(60) {
+                        self.begin(Fault::OneWay(leader, to), 10 * MS)?;
+                    }
+                }
+                return Ok(Some(leader));
+            }
+            (Moment::Change { store }, 1) => {
+                let lasts = self.some_time(2 * SECOND);
+                self.begin(Fault::Crash(Who::Node(store), Cut::Power), lasts)?;
+            }
+            (Moment::Change { store }, _) => {
+                let lasts = self.some_time(4 * SECOND);
+                self.begin(Fault::Isolate(Who::Node(store)), lasts)?;
+            }
+        }
+        Ok(None)
+    }
+}
