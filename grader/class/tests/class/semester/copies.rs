@@ -1,4 +1,4 @@
-//! Follows the page's search for copies on the real course, for an assignment with a checkpoint.
+//! Follows the page's search for copies on the real course, for assignments with a checkpoint.
 
 use std::fs;
 
@@ -36,7 +36,8 @@ fn rows(page: &str) -> Vec<&str> {
 fn the_recipe_reports_only_the_copy_also_after_late_work() {
     let (page, class) = (Page::read(), semester());
     let follow = |commands: &[&str]| {
-        let in_the_clone = format!("N=2; A=$PWD/../two; cd '{}'\n", clone().root.display());
+        let in_the_clone =
+            format!("N=2; FIRST_STAGE=2; A=$PWD/../two; cd '{}'\n", clone().root.display());
         follow(&class, &[&[&*in_the_clone], commands].concat())
     };
     let hand_in = |student: &str, files: &Files| {
@@ -68,4 +69,26 @@ fn the_recipe_reports_only_the_copy_also_after_late_work() {
     let said = follow(&[page.before_similar_again, page.similar]);
     assert!(said.contains("partners: eve + fay") && said.contains("1 of 6: jose"), "{said}");
     assert_eq!(reported(), "hal and reference");
+}
+
+#[test]
+fn the_recipe_reports_only_the_copy_if_an_assignment_begins_inside_a_crate() {
+    let (page, class) = (Page::read(), semester());
+    // Ada and Bo took this assignment's checkpoint, and Cy and Di that of an earlier one. Hal has
+    // copied only the first stage, so the checkpoint of the second one would hide his copy.
+    let works = [("2ca", &["ada", "bo"][..]), ("2ab", &["cy", "di"]), ("2cb", &["hal"])];
+    for (checkpoint, students) in works {
+        let files = solved_before(Some(checkpoint));
+        for student in students {
+            tree::write(&class.path("download").join(student), &files).unwrap();
+        }
+    }
+    class.write("export.csv", "username\nada\nbo\ncy\ndi\nhal\n");
+    let begin = page.begin("2ca,2cb", "Week 6").replace("earlier=()", "earlier=(--checkpoint 2ab)");
+    let collect = "mv ../download ../export.csv $A\n";
+    let to_the_clone = format!("A=$PWD/$A; cd '{}'\n", clone().root.display());
+
+    let said = follow(&class, &[&begin, collect, &to_the_clone, page.similar]);
+    assert_eq!(rows(&class.read("assignment-2ca,2cb/similar.html")), ["hal and reference"]);
+    assert!(said.contains("2CA is left out for: ada; bo; hal"), "{said}");
 }
