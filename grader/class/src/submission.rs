@@ -19,6 +19,7 @@
 mod conversation;
 mod machine;
 mod mend;
+mod skipped;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -144,6 +145,9 @@ impl Grading<'_> {
                     Verdict::of(&Outcome::without_line(Status::NotRun, "the submission is void"));
                 (test.ours, test.hidden, test.own) = (none, None, None);
             }
+        } else if !self.progress.is_cancelled() {
+            // The tests that a cancelled run leaves out become undecided, with a reason of their own.
+            score.flags.splice(..0, skipped::review_reason(&score.stages));
         }
         sum::settle(&mut score);
         times.total = started.elapsed().as_secs_f64();

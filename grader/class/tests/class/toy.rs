@@ -7,7 +7,7 @@ use std::process::Stdio;
 use class::record::GradingResult;
 use class::sum;
 
-use crate::support::{Class, LIB, can_make_rooms, whole, without_markers};
+use crate::support::{Class, LIB, can_make_rooms, inject, whole, without_markers};
 
 /// Creates six students: one with everything, one with nothing, one with half, one whose code does
 /// not compile, one whose code hangs, and an empty folder.
@@ -88,6 +88,43 @@ fn each_submission_gets_the_expected_score() {
         .collect();
     left.sort();
     assert_eq!(left, ["control.json", "helper", "judges", "lock", "warm"]);
+}
+
+/// Returns a class whose course has seven more tests of scans, and so eleven in all.
+fn with_many_scans() -> Class {
+    let class = Class::new();
+    for name in (1..=7).map(|n| format!("stage2::scan::again_{n}")) {
+        let test = format!("name = {name:?}\nafter = \"2.scan\"\nweight = 1\nrule = \"It ends.\"");
+        let course = class.read("course/grader/course.toml");
+        class.write("course/grader/course.toml", format!("{course}\n[[stage.test]]\n{test}\n"));
+        let listed = format!("= &[Test {{ name: {name:?}, doc: \"\" }},");
+        class.replace("course/kv-suite/src/lib.rs", "= &[", &listed);
+        let first = "\"stage2::scan::keys_come_in_order\"";
+        for file in ["course/kv-suite/src/bin/kv-judge.rs", "course/kv/tests/main.rs"] {
+            class.replace(file, first, &format!("{first} | {name:?}"));
+        }
+    }
+    class
+}
+
+#[test]
+fn a_review_says_how_many_tests_did_not_run() {
+    let Some(_alone) = can_make_rooms() else { return };
+    let class = with_many_scans();
+    for (id, code) in [("hangs", "loop { std::hint::black_box(0); }"), ("panics", "panic!();")] {
+        let mut files = class.solution();
+        let text = inject(str::from_utf8(&files[LIB]).unwrap(), "Store::scan", code);
+        files.insert(LIB.into(), text.into());
+        class.hand_in(id, &files);
+    }
+    let reason = "4 of 11 tests did not run, so the grader's score is a lower bound";
+    class.grade(&["--backstop", "3"]).ends(1).says(&format!("review: hangs: {reason}; undecided"));
+    for page in ["out/index.html", "out/submissions/hangs/index.html"] {
+        assert!(class.read(page).contains(&class::report::page::text(reason)), "{page}");
+    }
+    assert_eq!(class.score("hangs").points, 6.0);
+    assert_eq!(class.score("panics").points, 6.0);
+    assert_eq!(class.score("panics").flags, [""; 0]);
 }
 
 #[test]
