@@ -50,6 +50,24 @@ fn each_command_says_what_it_found_or_did() {
     assert!(playground.says(&["tso"]).contains(" ms since 1970"));
 }
 
+#[test]
+fn a_second_split_says_that_a_region_begins_there() {
+    for flags in [&["--memory"][..], &["--memory", "--raw-only"]] {
+        let playground = Playground::start_with(flags);
+        playground.wait_for_copies();
+        // In a script, the second command finds the region from before the split in its map.
+        let script = playground.script("split bob\nsplit bob\n");
+        assert!(String::from_utf8_lossy(&script.stdout).contains("[bob, "), "{script:?}");
+        for again in [script, playground.ctl(&["split", "bob"])] {
+            let said = String::from_utf8_lossy(&again.stderr);
+            assert!(said.ends_with("at \"bob\": a region already begins there\n"), "{said}");
+            assert_eq!(again.status.code(), Some(1));
+        }
+        assert!(playground.says(&["split", "bob\\x00"]).contains("[bob, bob\\x00)"));
+        assert!(playground.says(&["split", "bo"]).contains("[bo, bob)"));
+    }
+}
+
 /// Returns a store with a peer that is not the leader.
 fn follower(region: &str) -> String {
     let (_, peers) = region.split_once("peers ").expect("it has peers");

@@ -105,14 +105,33 @@ fn the_page_shows_the_pause_the_recovery_and_that_nothing_was_lost() {
     assert_eq!(browser.eval(&all_read), true, "{}", browser.eval(&counts));
 }
 
+fn token_in(page: &str) -> &str {
+    let (_, rest) = page.split_once("name=\"token\" content=\"").expect("the page has a token");
+    &rest[..rest.find('"').expect("the token ends with a quote")]
+}
+
+#[test]
+fn the_button_for_a_split_says_if_a_region_begins_there() {
+    let playground = Playground::start();
+    playground.wait_for_copies();
+    let host = format!("Host: {}", playground.status);
+    let (_, page) = playground.http(&format!("GET / HTTP/1.1\r\n{host}"));
+    let token = format!("x-tinykv-token: {}", token_in(&page));
+    let press =
+        || playground.http(&format!("POST /control/split?key=bob HTTP/1.1\r\n{host}\r\n{token}"));
+    let (_, said) = press();
+    assert!(said.starts_with("split: regions "), "{said}");
+    let (status, said) = press();
+    assert!(status.contains("400") && said.contains("already begins there"), "{status}: {said}");
+}
+
 #[test]
 fn only_the_page_itself_may_change_something() {
     let playground = Playground::start();
     let ours = playground.status.clone();
     let (status, page) = playground.http(&format!("GET / HTTP/1.1\r\nHost: {ours}"));
     assert!(status.contains("200"), "{status}");
-    let (_, rest) = page.split_once("name=\"token\" content=\"").expect("the page has a token");
-    let token = &rest[..rest.find('"').expect("the token ends with a quote")];
+    let token = token_in(&page);
     assert_eq!(token.len(), 32, "{token}");
     let post = |host: &str, more: &str| {
         playground.http(&format!("POST /control/bank/end HTTP/1.1\r\nHost: {host}{more}")).0

@@ -31,6 +31,7 @@ use txn::client::{Request, Response};
 
 use crate::AnyError;
 use crate::gc::holds::Holds;
+use crate::show::show;
 use calls::Call;
 use pd::Scheduler;
 use stream::CommandStream;
@@ -190,12 +191,32 @@ impl Client {
 
     /// Splits a region at this key, and returns the parts. The key is transactional, unless the
     /// cluster holds only raw keys.
+    ///
+    /// # Errors
+    /// [`Failed::Refused`] if a region already begins at the key, or an error of [`Client::ask`].
     pub async fn split(&self, at: &[u8]) -> Result<Vec<Region>, Failed> {
         let is_raw_kv = self.is_raw_only();
         let position = if is_raw_kv { at.to_vec() } else { keys::encode(at) };
         let split_keys = vec![at.to_vec().into()];
         let request = SplitRegionRequest { split_keys, is_raw_kv, ..Default::default() };
-        Ok(self.ask(&position, request).await?.regions)
+        let mut backoff = Backoff::new();
+        loop {
+            // A store answers a split at its region's start with `KeyNotInRegion`, which asks for a
+            // retry. Regions never merge, so even an outdated route is right about its start.
+            let again = match self.route(&position).await {
+                Ok(route) if route.region.start_key == position => {
+                    let key = show(at);
+                    let why = format!("cannot split at \"{key}\": a region already begins there");
+                    return Err(Failed::Refused(why));
+                }
+                Ok(_) => match self.ask_once(&position, request.clone()).await {
+                    Ok((answer, _)) => return Ok(answer.regions),
+                    Err(again) => again,
+                },
+                Err(attempt) => Again(attempt),
+            };
+            again.wait(&mut backoff).await?;
+        }
     }
 
     /// Returns a timestamp, with a single attempt.
