@@ -539,7 +539,9 @@ fn start_store(
 ) -> BoxFuture<'_, Result<StoreServer, AnyError>> {
     let mut options = store::Options::default();
     options.advertise_addr = through_loopback(&of.addr);
-    Box::pin(async move { start_store_with_options(of, &options, pages).await })
+    Box::pin(async move {
+        start_store_with_options(of, &options, pages).await.map_err(folders::advise_older_copy)
+    })
 }
 
 /// Returns the answer to a command with an id that is not among the `known` ones.

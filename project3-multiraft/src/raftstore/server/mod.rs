@@ -69,6 +69,6 @@ pub use identity::{has_store, reserve_id, stored_id};
 pub use links::Links;
 pub use pace::WAY_OUT_OF_OVERLOAD;
 pub use pd::{Pd, PdAnswer, PdError};
-pub use replace::CorruptStore;
+pub use replace::{CorruptStore, OlderCopy};
 pub use space::{WAY_OUT, way_out_when_full};
 pub use start::{Clients, Handles, Served, StoreServer};

@@ -25,6 +25,29 @@ pub struct CorruptStore {
     text: String,
 }
 
+/// The error of a store whose directory is an older copy. Its text has the next step.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{finding}. A copy has forgotten votes and acknowledged writes, so start the store on its current \
+     directory. To restore a backup, stop all servers of the cluster, and restore all \
+     directories. Only if the current directory is lost, start a new store with an empty `data` \
+     and another `addr`, and run {}",
+    removal(&store_id.to_string())
+)]
+#[non_exhaustive]
+pub struct OlderCopy {
+    store_id: u64,
+    finding: String,
+}
+
+impl OlderCopy {
+    /// Returns a sentence without advice. It names the directory, and the server that has seen a
+    /// later state.
+    pub fn finding(&self) -> &str {
+        &self.finding
+    }
+}
+
 /// Returns the damage, if that is the cause of the error.
 fn damage(error: &Error) -> Option<String> {
     match error {
@@ -69,14 +92,7 @@ pub(super) fn advise_start(data: &Path, error: AnyError) -> AnyError {
 /// Returns the error for a directory that has missed later states of its store. `what` says who
 /// knows that.
 pub(super) fn older_copy(store: u64, what: &str) -> AnyError {
-    format!(
-        "{what}. A copy has forgotten votes and acknowledged writes, so start the store on its current \
-         directory. To restore a backup, stop all servers of the cluster, and restore all \
-         directories. Only if the current directory is lost, start a new store with an empty `data` \
-         and another `addr`, and run {}",
-        removal(&store.to_string())
-    )
-    .into()
+    OlderCopy { store_id: store, finding: what.into() }.into()
 }
 
 /// Adds the next step to the error that has ended a running store. A disk may misread a page once,

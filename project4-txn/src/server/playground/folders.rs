@@ -29,7 +29,8 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use multiraft::raftstore::server::{has_store, stored_id};
+use multiraft::process::AnyError;
+use multiraft::raftstore::server::{OlderCopy, has_store, stored_id};
 use proto::metapb::{Store, StoreState};
 
 /// The highest number of a store's folder. A larger one is part of another name, such as the year of
@@ -141,4 +142,16 @@ pub(super) fn require_readable(folder: &Path) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Replaces the advice for an older copy, which is meant for separate servers. Other errors stay.
+pub(super) fn advise_older_copy(error: AnyError) -> AnyError {
+    let Some(copy) = error.downcast_ref::<OlderCopy>() else { return error };
+    format!(
+        "{}. A copy has forgotten votes and acknowledged writes. Move that folder away, put the \
+         current one back if you have it, and start again. To restore a whole backup, first delete \
+         the data directory",
+        copy.finding()
+    )
+    .into()
 }

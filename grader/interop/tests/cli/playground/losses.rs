@@ -355,6 +355,52 @@ fn no_store_starts_while_two_folders_have_the_same_id() {
 }
 
 #[test]
+fn a_backup_that_was_put_back_is_to_be_moved_away() {
+    let home = Home::used();
+    let (folder, backup) = (home.folder("store-1"), home.folder("store-1.bak"));
+    let current = home.folder("current");
+    let put_back = || {
+        fs::rename(&folder, &current).unwrap();
+        fs::rename(&backup, &folder).unwrap();
+    };
+    let follow = |error: &str| {
+        let finding = format!("{} is an older copy", folder.display());
+        assert!(error.contains(&finding) && error.contains("Move that folder away"), "{error}");
+        assert!(!error.contains("`addr`"), "{error}");
+        fs::rename(&folder, &backup).unwrap();
+    };
+    copy(&folder, &backup);
+    let playground = home.start(&[]);
+    playground.says(&["stop-store", "1"]);
+    put_back();
+    follow(&playground.complains(&["start-store", "1"]));
+    fs::rename(&current, &folder).unwrap();
+    playground.says(&["start-store", "1"]);
+    assert!(playground.interrupt());
+
+    put_back();
+    follow(&refusal(&mut home.command()));
+    let playground = home.start(&[]);
+    assert_warns(&playground, "1", &folder, "is missing");
+    assert_eq!(playground.insist(&["get", "greeting"]), "hello\n");
+}
+
+#[test]
+fn a_whole_backup_starts_in_place_of_the_data_directory() {
+    let (home, outside) = (Home::used(), TempDir::new().unwrap());
+    let backup = outside.path().join("backup");
+    copy(home.data.path(), &backup);
+    let playground = home.start(&[]);
+    playground.insist(&["add-store"]);
+    playground.insist(&["put", "greeting", "later"]);
+    assert!(playground.interrupt());
+
+    fs::remove_dir_all(home.data.path()).unwrap();
+    copy(&backup, home.data.path());
+    assert_whole(&home);
+}
+
+#[test]
 fn backups_and_swapped_folders_start() {
     let home = Home::used();
     for name in ["store-1.bak", "store-256", "store-2027"] {
