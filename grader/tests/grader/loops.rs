@@ -119,6 +119,8 @@ fn a_stuck_story_is_explained_and_gets_its_points_if_it_ends() {
             .says(&format!("still running: {SECOND_STORY}"))
             .says("this call into your code has not returned for 2 s: the call")
             .says("the test still runs")
+            .says("in a debugger, press Ctrl-C, and type bt")
+            .omits("--backstop")
             .says("a guess: 1.get in")
             .says(&format!("debug cargo grade replay {SECOND_STORY} --seed 1 --debugger"))
             .omits("undecided")
@@ -189,7 +191,9 @@ fn a_large_cluster_is_explained_only_at_its_time_limit() {
         course.replace(file, SECOND_STORY, large);
     }
     let grading = Grading::start(&course, &["1"], ["--backstop", "8"]);
-    grading.early().says(&format!("out of time: {large}")).omits("still running:");
+    let early = grading.early();
+    early.says(&format!("out of time: {large}")).omits("still running:");
+    early.says("in a debugger, press Ctrl-C, and type bt");
 }
 
 /// Returns a toy whose stage 2 has a failure and a loop. A story of stage 1 has the loop, too.

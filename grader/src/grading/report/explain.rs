@@ -57,9 +57,11 @@ const STILL_RUNS: &str =
 const RUNS_AGAIN: &str = "the test has no verdict yet. It will run again alone, unless other tests \
     keep running out of time";
 
-const WHERE_THE_TIME_GOES: &str = "To see where the time goes, start the test in a debugger, press \
-    Ctrl-C, and type bt. If the machine is slow or under a heavy load, raise the time limit with \
-    --backstop";
+const WHERE_THE_TIME_GOES: &str =
+    "To see where the time goes, start the test in a debugger, press Ctrl-C, and type bt";
+
+const SLOW_MACHINE: &str =
+    "If the machine is slow or under a heavy load, raise the time limit with --backstop";
 
 impl Context<'_> {
     /// The explanation of the first stage that did not pass; empty if all passed.
@@ -132,7 +134,7 @@ impl Context<'_> {
         let means = match undecided {
             false => String::new(),
             true if outcome.is_noisy() => NO_VERDICT.to_owned(),
-            true => format!("{NO_VERDICT}. {WHERE_THE_TIME_GOES}"),
+            true => format!("{NO_VERDICT}. {WHERE_THE_TIME_GOES}. {SLOW_MACHINE}"),
         };
         let mut text = format!("{title}\n\n{}", self.rows(report, stage, test, &means));
         // After a panic, the panic message names the mistake. The hint would be about a different
@@ -160,12 +162,17 @@ impl Context<'_> {
         test: &TestReport,
         pending: Pending,
     ) -> String {
-        let (title, means) = match pending {
+        let (title, state) = match pending {
             Pending::Runs => ("still running", STILL_RUNS),
             Pending::RunsAgain => ("out of time", RUNS_AGAIN),
         };
+        let means = if test.outcome.is_noisy() {
+            state.to_owned()
+        } else {
+            format!("{state}. {WHERE_THE_TIME_GOES}")
+        };
         let mut text = self.paint.open(format!("{title}: {}", test.name)) + "\n\n";
-        text += &self.rows(report, stage, test, means);
+        text += &self.rows(report, stage, test, &means);
         text += &self.task(&test.name);
         text + &self.output(&test.outcome.said)
     }
