@@ -75,3 +75,13 @@ fn a_wrong_count_is_refused() {
         assert_eq!(complaints(&course, page, text).len(), 1, "{text}");
     }
 }
+
+#[test]
+fn the_readme_agrees_with_the_measured_time_of_grading() {
+    let page = read("docs/src/performance.md");
+    let row = page.lines().find(|line| line.starts_with("| `cargo grade` | all ")).unwrap();
+    let time = row.split('|').nth(3).unwrap().trim();
+    let seconds: f64 = time.strip_suffix(" s").unwrap().parse().unwrap();
+    let claims_under_a_minute = read("README.md").contains("graded tests run in under a minute");
+    assert_eq!(claims_under_a_minute, seconds < 60.0, "README.md must agree with {time}");
+}
