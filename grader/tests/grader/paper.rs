@@ -22,7 +22,7 @@ const SUITES: [&str; 3] =
 
 /// The titles of the sections. If a source names a section that is not in this list, one of the two
 /// is wrong.
-const TITLES: [(&str, &str); 33] = [
+const TITLES: [(&str, &str); 34] = [
     ("5", "the algorithm"),
     ("5.1", "terms"),
     ("5.2", "leader election"),
