@@ -15,10 +15,14 @@ use super::promises::Promises;
 /// A moment at which a fault is likely to do harm.
 #[derive(Debug, Clone, Copy)]
 pub enum Moment {
+    /// A leader has built a snapshot, and will send it soon.
+    Built { leader: NodeId },
     /// The first part of a snapshot has arrived, and others are on their way.
     FirstPart { from: NodeId, to: NodeId },
     /// A leader has committed a change of members. Its messages about that are on their way.
     Commit { leader: NodeId },
+    /// A peer has entered a new term to campaign, and its requests are on their way.
+    Campaign { store: NodeId },
     /// A store has applied a split, or has destroyed a peer.
     Change { store: NodeId },
 }

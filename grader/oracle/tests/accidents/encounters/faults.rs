@@ -59,8 +59,9 @@ impl Storm<'_, '_> {
         }
         let info = self.world.rng().pick(&regions).clone();
         let member = self.world.rng().pick(&info.region.peers).store_id;
-        let others: Vec<NodeId> =
-            STORES.into_iter().filter(|&it| info.peer_on(it).is_none()).collect();
+        // A move to a dead store would hold up the region's other changes for long.
+        let is_free = |&store: &NodeId| info.peer_on(store).is_none() && self.world.is_up(store);
+        let others: Vec<NodeId> = STORES.into_iter().filter(is_free).collect();
         let change = match self.world.rng().below(20) {
             0 => return self.split(),
             1..4 => Change::Transfer { to: member },
@@ -90,17 +91,22 @@ impl Storm<'_, '_> {
         Ok(())
     }
 
-    /// Stalls a link between two members of a region, for about an election timeout.
-    pub(super) fn stall_a_link(&mut self) {
-        let views = self.world.monitors().views().filter(|(_, view)| view.voters.len() > 1);
-        let links =
-            views.flat_map(|(from, view)| view.voters.iter().map(move |to| (from, to.store)));
-        let links: Vec<(NodeId, NodeId)> = links.filter(|(from, to)| from != to).collect();
-        if !links.is_empty() {
-            let (from, to) = *self.world.rng().pick(&links);
-            let lasts = 100 * MS + self.world.rng().below(700) as u64 * MS;
+    /// Stalls the links from a store, each for its own time of one to three election timeouts.
+    pub(super) fn stall_links(&mut self, from: NodeId) {
+        for to in STORES.into_iter().filter(|&to| to != from) {
+            let lasts = 300 * MS + self.world.rng().below(600) as u64 * MS;
             self.world.stall_link(from, to, lasts);
         }
+    }
+
+    /// Loses the messages from a store to about half of the others.
+    fn muffle(&mut self, from: NodeId, lasts: Micros) -> Outcome {
+        for to in STORES {
+            if self.world.rng().chance(50) {
+                self.begin(Fault::OneWay(from, to), lasts)?;
+            }
+        }
+        Ok(())
     }
 
     /// Aims a fault at a moment. Returns a store if its death is that fault.
@@ -111,6 +117,10 @@ impl Storm<'_, '_> {
                 let lasts = 11 * SECOND + self.some_time(4 * SECOND);
                 board(|board| board.expiring.insert(from));
                 self.cut(from, to, lasts)?;
+                // In quiet weather, the next snapshot has the same index.
+                if board(|board| board.write_percent == 0) {
+                    self.wait(2 * lasts, |_| false)?;
+                }
             }
             (Moment::FirstPart { from, to }, 1) => {
                 self.cut(from, to, 10 * MS)?;
@@ -125,13 +135,13 @@ impl Storm<'_, '_> {
                 let lasts = self.some_time(8 * SECOND);
                 self.world.delay_lane(store, Lane::Region, lasts);
             }
-            (Moment::Commit { leader }, _) => {
+            (Moment::Built { leader }, _) => self.muffle(leader, 200 * MS)?,
+            (Moment::Campaign { store }, _) => self.stall_links(store),
+            // Commits are frequent, and this fault ends the round.
+            (Moment::Commit { .. }, 1..) => {}
+            (Moment::Commit { leader }, 0) => {
                 // Only some of its last messages have left.
-                for to in STORES {
-                    if self.world.rng().chance(60) {
-                        self.begin(Fault::OneWay(leader, to), 10 * MS)?;
-                    }
-                }
+                self.muffle(leader, 10 * MS)?;
                 return Ok(Some(leader));
             }
             (Moment::Change { store }, 1) => {

@@ -43,7 +43,7 @@ pub fn tests<const PROJECT: u8>() -> Vec<Test<Cluster>> {
     list!("mod.rs", PROJECT: servers_keep_their_promises_when_faults_meet,)
 }
 
-const STORES: [NodeId; 6] = [1, 2, 3, 4, 5, 6];
+const STORES: [NodeId; 7] = [1, 2, 3, 4, 5, 6, 7];
 
 const ROUNDS: usize = 6;
 
@@ -109,18 +109,18 @@ impl<'w, 'a> Storm<'w, 'a> {
     fn weather(&mut self) -> Weather {
         let rng = self.world.rng();
         Weather {
-            length: *rng.pick(&[4, 8, 24]) * SECOND,
-            write_percent: *rng.pick(&[0, 0, 5, 30]),
+            length: *rng.pick(&[2, 6, 16]) * SECOND,
+            write_percent: *rng.pick(&[0, 5, 50, 100]),
             command_percent: *rng.pick(&[1, 10, 30]),
             fault_percent: *rng.pick(&[0, 2, 8]),
-            stall_percent: *rng.pick(&[0, 0, 60]),
-            aim_percent: *rng.pick(&[0, 10, 40]),
+            stall_percent: *rng.pick(&[0, 0, 5]),
+            aim_percent: *rng.pick(&[0, 20, 70]),
         }
     }
 
     fn round(&mut self) -> Outcome {
         // Sometimes a store is away for several rounds, and misses many changes.
-        if self.world.rng().chance(70) {
+        if self.world.rng().chance(60) {
             self.revive()?;
         }
         let weather = self.weather();
@@ -152,7 +152,8 @@ impl<'w, 'a> Storm<'w, 'a> {
                 self.strike()?;
             }
             if self.world.rng().chance(weather.stall_percent) {
-                self.stall_a_link();
+                let leader = self.some_leader();
+                self.stall_links(leader);
             }
             let next_step = self.world.now() + STEP_INTERVAL;
             while self.world.now() < next_step {

@@ -58,6 +58,7 @@ pub struct Server {
 
 #[derive(Clone, Copy)]
 struct Seen {
+    term: u64,
     committed: u64,
     version: u64,
 }
@@ -105,10 +106,14 @@ impl Server {
         if letters.is_empty() {
             return Ok(());
         }
-        // One key of each letter has values that expire, and the others never do.
-        let digit = *self.rng.pick(b"012");
-        let expiry = if digit == b'0' { EXPIRY_SECOND } else { 0 };
-        let key = raw_key(&[*self.rng.pick(&letters), digit]);
+        // Only the region's first key expires. With many, snapshots would differ in the number of
+        // their parts, which is easy to notice.
+        let (key, expiry) = if self.rng.chance(20) {
+            ([letters[0], b'0'], EXPIRY_SECOND)
+        } else {
+            ([*self.rng.pick(&letters), *self.rng.pick(b"12")], 0)
+        };
+        let key = raw_key(&key);
         let put =
             Modify::Put { cf: CF_DEFAULT, key, value: value::encode(&self.rng.bytes(8), expiry) };
         let (done, waiter) = callback();
@@ -211,12 +216,15 @@ impl Server {
                 board.failure = board.failure.take().or(kept.err());
 
                 let version = peer.region().region_epoch.map_or(0, |epoch| epoch.version);
-                let now = Seen { committed: status.committed, version };
+                let now = Seen { term: status.term, committed: status.committed, version };
                 let before = self.seen.insert(region, now);
                 board.note_configuration(peer.region());
                 let before = before.unwrap_or(now);
                 if before.version != version && before.version > 0 {
                     board.moments.push(Moment::Change { store });
+                }
+                if status.term > before.term && status.vote == peer.me().id {
+                    board.moments.push(Moment::Campaign { store });
                 }
                 if status.is_leader() {
                     let latest = board.leaderships.entry(region).or_default();
@@ -262,7 +270,7 @@ impl Driven for Server {
         config.raft.lease_read = true;
         config.tick = open.tick;
         config.gc.entries = 16;
-        config.part_bytes = 80;
+        config.part_bytes = 160;
         config.install_at_once = 400;
         let election_ticks = config.raft.election_tick;
         let budget = Budget { cache_bytes: 4 << 10, log_bytes: 16 << 10 };
@@ -296,6 +304,10 @@ impl Driven for Server {
                     board(|board| board.moments.push(Moment::FirstPart { from, to }));
                 }
                 self.store.snapshot_part(message, data)
+            }
+            Step::Job(job @ Job::Build { .. }, kv) => {
+                board(|board| board.moments.push(Moment::Built { leader: self.store.id() }));
+                self.store.step(Step::Job(job, kv), now)
             }
             other => self.store.step(other, now),
         }
