@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use futures_util::{StreamExt as _, stream};
 use interop::binary;
 use interop::cluster::Cluster;
 use interop::process::{Process, Signal};
@@ -15,8 +16,8 @@ use multiraft::scheduler::{self, Config};
 use prost::Message as _;
 use proto::metapb::{Peer, Region, RegionEpoch, Store, StoreState};
 use proto::pdpb::{
-    BootstrapRequest, ErrorType, GetGcSafePointRequest, GetStoreRequest, RegionHeartbeatRequest,
-    RequestHeader, UpdateGcSafePointRequest,
+    BootstrapRequest, ErrorType, GetGcSafePointRequest, GetRegionRequest, GetStoreRequest,
+    RegionHeartbeatRequest, RequestHeader, UpdateGcSafePointRequest,
 };
 
 use crate::cluster::tasks::connect;
@@ -148,6 +149,26 @@ async fn a_store_is_not_removed_for_good_before_all_regions_have_reported() {
     assert_eq!(state_after(("", "a"), 100), StoreState::Offline);
     assert_eq!(state_after(("b", ""), 200), StoreState::Offline);
     assert_eq!(state_after(("a", "b"), 300), StoreState::Tombstone);
+}
+
+/// A store with only a removed peer has sent no report, so the scheduler knows no stream to it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_that_leads_nothing_is_told_the_members_of_a_region() {
+    let cluster = start(1).await;
+    let pd = Pd::connect(&cluster.pd()[0]).await.unwrap();
+    let ask = GetRegionRequest { header: Some(pd.header()), ..Default::default() };
+    let region = pd.call(async |client| client.get_region(ask).await).await.unwrap().region;
+    let question = RegionHeartbeatRequest {
+        header: Some(pd.header()),
+        region: Some(Region { id: region.as_ref().unwrap().id, ..Default::default() }),
+        asking_peer: Some(Peer { id: 9_001, store_id: 9_000, ..Default::default() }),
+        ..Default::default()
+    };
+    let questions = stream::iter([question]).chain(stream::pending());
+    #[expect(clippy::disallowed_methods, reason = "the answer is checked")]
+    let mut answers = pd.client().region_heartbeat(questions).await.unwrap().into_inner();
+    let answer = tokio::time::timeout(TIMEOUT, answers.message()).await.expect("an answer comes");
+    assert_eq!(pd.check(answer.unwrap().unwrap()).unwrap().known_region, region);
 }
 
 /// Creates a first region.
