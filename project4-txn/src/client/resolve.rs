@@ -6,7 +6,7 @@
 //! live has expired.
 
 use proto::kvrpcpb::{
-    CheckTxnStatusRequest, CheckTxnStatusResponse, LockInfo, ResolveLockRequest,
+    CheckTxnStatusRequest, CheckTxnStatusResponse, LockInfo, Op, ResolveLockRequest,
     ResolveLockResponse,
 };
 
@@ -45,6 +45,9 @@ impl Client {
     /// Creates the status check for a lock's owner, using the given timestamp as the current time.
     /// If the primary has no lock and no record yet, the prewrite may still be on its way. So the
     /// owner counts as alive until its time to live has expired.
+    ///
+    /// A pessimistic lock may name a primary that its owner has abandoned. The check says so, and
+    /// `work.rs` forgets its answer, so that it decides no other lock.
     pub(super) fn check_request(&self, lock: &LockInfo, at: TimeStamp) -> Request {
         let expires = TimeStamp::new(lock.lock_version).physical() + lock.lock_ttl;
         Request::CheckTxnStatus(CheckTxnStatusRequest {
@@ -53,6 +56,7 @@ impl Client {
             caller_start_ts: self.txn.start_ts.get(),
             current_ts: at.get(),
             rollback_if_not_exist: at.physical() > expires,
+            resolving_pessimistic_lock: lock.lock_type() == Op::PessimisticLock,
             ..Default::default()
         })
     }
@@ -78,11 +82,14 @@ impl Client {
         // END SOLUTION
     }
 
-    /// Creates the request that resolves the locks of a transaction in the region of this lock.
+    /// Creates the request that resolves the locks of a transaction in the region of this lock. A
+    /// pessimistic lock is resolved alone.
     pub(super) fn resolve_request(lock: &LockInfo, commit_ts: TimeStamp) -> Request {
+        let is_alone = lock.lock_type() == Op::PessimisticLock;
         Request::ResolveLock(ResolveLockRequest {
             start_version: lock.lock_version,
             commit_version: commit_ts.get(),
+            keys: if is_alone { vec![lock.key.clone()] } else { Vec::new() },
             ..Default::default()
         })
     }

@@ -8,7 +8,7 @@
 //!                 ask at the primary; resolve the lock; start        (see `resolve.rs`)
 //! ```
 
-use proto::kvrpcpb::LockInfo;
+use proto::kvrpcpb::{CheckTxnStatusResponse, LockInfo, Op};
 
 use super::read::refusal_of;
 use super::regions::Again;
@@ -209,7 +209,9 @@ impl Client {
     /// Handles a store's response that has no region error.
     fn respond(&mut self, work: Work, response: Response) {
         match (work.step, response) {
-            (Step::Check(_), Response::CheckTxnStatus(response)) => self.checked(work, &response),
+            (Step::Check(_), Response::CheckTxnStatus(response)) => {
+                self.take_status(work, &response);
+            }
             (Step::Resolve(_), Response::ResolveLock(response)) => self.resolved(work, &response),
             (Step::Job, Response::BatchGet(response)) => match refusal_of(&response) {
                 Some(why) => self.fail_read(why),
@@ -229,6 +231,18 @@ impl Client {
                 self.note_unsure(&work);
                 self.pause(work);
             }
+        }
+    }
+
+    /// Handles the status of the first lock's owner. If that lock is pessimistic, its primary may
+    /// be abandoned while the owner has committed at another one. So the status is forgotten before
+    /// any other lock can get it.
+    fn take_status(&mut self, work: Work, response: &CheckTxnStatusResponse) {
+        let pessimistic = work.locks.first().filter(|lock| lock.lock_type() == Op::PessimisticLock);
+        let owner = pessimistic.map(|lock| TimeStamp::new(lock.lock_version));
+        self.checked(work, response);
+        if let Some(owner) = owner {
+            self.fates.remove(&owner);
         }
     }
 
