@@ -33,9 +33,13 @@ impl Concurrency {
     }
 
     /// Returns true if `ts` is above the horizon. [`TimeStamp::MAX`] never is, because it means
-    /// "the newest version" and is not a point in time.
+    /// "the newest version" and is not a point in time. Until an oracle has first answered, every
+    /// other timestamp is.
     pub(crate) fn is_above_horizon(&self, ts: TimeStamp) -> bool {
-        ts != TimeStamp::MAX && ts > self.state().horizon()
+        let state = self.state();
+        let is_unknown = state.horizon.is_none() && state.oracle.is_some();
+        let horizon = if is_unknown { TimeStamp::ZERO } else { state.horizon() };
+        ts != TimeStamp::MAX && ts > horizon
     }
 
     /// Raises the horizon to the oracle's present time. An older timestamp that is still above the

@@ -184,6 +184,21 @@ async fn a_timestamp_ahead_of_the_oracle_is_refused_or_ignored() {
 }
 
 #[tokio::test]
+async fn a_new_store_asks_the_oracle_before_it_accepts_a_timestamp() {
+    for call in REFUSING.into_iter().chain(IGNORING) {
+        let concurrency = Concurrency::new();
+        concurrency.set_oracle(Answering);
+        let store: TxnApi<MemStorage> =
+            TxnApi::new(Arc::default(), Latches::new(), concurrency, Arc::new(Impatient));
+        let answer = send(&store, call, AFTER_JUMP + 1).await;
+        assert_eq!(answer.is_err(), REFUSING.contains(&call), "{call:?}: {answer:?}");
+        assert_eq!(store.concurrency.max_ts(), TimeStamp::ZERO, "{call:?}");
+        let answer = send(&store, call, AFTER_JUMP).await;
+        assert!(answer.is_ok(), "{call:?}: {answer:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_silent_oracle_makes_the_client_retry() {
     for call in REFUSING.into_iter().chain(IGNORING) {
         let answer = send(&store(Silent), call, AFTER_JUMP).await;
