@@ -47,6 +47,11 @@
 //!   region is in sync, and the leader learns the scheduler's safe point before that. No leader
 //!   collects above the scheduler's safe point.
 //!
+//! # Deleting a range
+//!
+//! The handlers of a store also share the order between their commands and the deletions of ranges,
+//! which have no latches. See `deletions`.
+//!
 //! # Invariants
 //!
 //! - `max_ts` never decreases. It is never [`TimeStamp::MAX`], and never above the *horizon*, the
@@ -56,6 +61,7 @@
 //!   the storage, has definitely failed, or can no longer be missed by a read of this store.
 //! - In a cluster, no memory lock outlives its request.
 
+mod deletions;
 mod oracle;
 
 use std::collections::BTreeMap;
@@ -68,6 +74,7 @@ use proto::kvrpcpb::KeyError;
 use crate::mvcc::key::encode;
 use crate::mvcc::{Lock, Reading};
 use crate::{Result, TimeStamp};
+use deletions::Deletions;
 #[cfg(feature = "server")]
 pub(crate) use oracle::{HorizonFuture, Oracle};
 
@@ -77,6 +84,7 @@ pub struct Concurrency {
     // A mutex, because handlers run on several threads and two steps of a prewrite must happen
     // together. It is held for a few map operations, never across an await.
     state: Arc<Mutex<State>>,
+    deletions: Deletions,
 }
 
 #[derive(Default)]
@@ -134,7 +142,12 @@ impl Concurrency {
     /// outcome, it opens no reader for that write's keys until the outcome is decided.
     pub fn in_cluster() -> Self {
         let state = State { is_in_cluster: true, ..State::default() };
-        Concurrency { state: Arc::new(Mutex::new(state)) }
+        Concurrency { state: Arc::new(Mutex::new(state)), deletions: Deletions::default() }
+    }
+
+    /// Returns the order between the commands of this store and its deletions of ranges.
+    pub(crate) fn deletions(&self) -> &Deletions {
+        &self.deletions
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -157,7 +170,7 @@ impl Concurrency {
     }
 
     /// Raises the horizon: the oracle has issued no timestamp above `ts`. Before the first call,
-    /// every timestamp is accepted.
+    /// a server asks its oracle about every timestamp. A store without an oracle accepts them all.
     ///
     /// Without the horizon, a single read with an invalid timestamp could raise `max_ts` far into
     /// the future, for good. All commit timestamps that this store chooses would then be in the

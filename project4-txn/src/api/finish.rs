@@ -1,16 +1,20 @@
 //! Decides async-commit transactions whose clients are gone.
 //!
 //! [`commands::async_fate`] derives the outcome from the answers of many regions. This file
-//! collects the answers and writes the outcome.
+//! collects the answers and writes the outcome. It also has a store's other calls to a primary.
+//!
+//! A transaction may span a thousand regions, so its keys are checked in *steps*, each with its own
+//! time limit. An attempt goes on until a step fails, even if its client no longer waits. An answer
+//! stays true, so the next attempt continues from that [`Progress`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use proto::kvrpcpb::{
-    BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse, CommitRequest,
-    Context, LockInfo,
+    BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse,
+    CheckTxnStatusRequest, CheckTxnStatusResponse, CommitRequest, Context, LockInfo,
 };
 use standalone::Storage;
 
@@ -24,6 +28,17 @@ use crate::timer::before;
 /// The longest wait for answers of other regions, in milliseconds. Official clients limit each call
 /// to two seconds.
 const OTHER_REGIONS_TIMEOUT_MS: u64 = 1_000;
+
+/// The maximum number of secondaries in one step.
+const MAX_STEP_KEYS: usize = 64;
+
+/// The longest wait for a step of a transaction that needs several, in milliseconds. No client waits
+/// for all of them anyway, and on busy stores, the slowest of many calls often takes over a second.
+const WIDE_STEP_TIMEOUT_MS: u64 = 5_000;
+
+/// The maximum number of transactions whose [`Progress`] a store remembers. It forgets the youngest
+/// one, because the oldest holds back garbage collection.
+const MAX_UNFINISHED_TXNS: usize = 4096;
 
 /// The future that the methods of [`Elsewhere`] return.
 pub type Asking<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
@@ -44,33 +59,85 @@ pub trait Elsewhere: Send + Sync + 'static {
     /// # Errors
     /// The error of the key, for example that it is committed.
     fn roll_back(&self, start_version: u64, key: Vec<u8>) -> Asking<()>;
+
+    /// Sends CheckTxnStatus to the region of the request's primary, and adds the context. That
+    /// region must answer with [`TxnApi::check_txn_status_as_tikv`].
+    ///
+    /// The default sends CheckSecondaryLocks for the primary instead. So it rolls back a primary
+    /// that is not prewritten, and reports a prewritten one as alive even if it has expired.
+    fn check_txn_status(&self, request: CheckTxnStatusRequest) -> Asking<CheckTxnStatusResponse> {
+        let asking = self.check_secondary_locks(request.lock_ts, vec![request.primary_key.into()]);
+        Box::pin(async move {
+            let answer = asking.await?.pop();
+            let mut answer =
+                answer.ok_or_else(|| later("the primary has not answered: retry".into()))?;
+            let lock_info = answer.locks.pop();
+            Ok(CheckTxnStatusResponse {
+                error: answer.error,
+                commit_version: answer.commit_ts,
+                lock_ttl: lock_info.as_ref().map_or(0, |lock| lock.lock_ttl),
+                lock_info,
+                ..Default::default()
+            })
+        })
+    }
 }
 
-/// The transactions that are being finished now, by their `start_ts`. Clones share the set.
+/// The transactions that this store is finishing. Clones share the state.
 #[derive(Clone, Default)]
 pub(super) struct Finishing {
-    // A mutex, because handlers run on several threads. It is held for one operation of the set.
-    start_versions: Arc<Mutex<BTreeSet<u64>>>,
+    // A mutex, because handlers run on several threads. It is held for a few map operations.
+    state: Arc<Mutex<State>>,
 }
 
-/// The right to finish one transaction. Dropping this gives it back.
+#[derive(Default)]
+struct State {
+    /// The `start_ts` of the transactions for which an attempt is running.
+    running: BTreeSet<u64>,
+    /// The transactions whose last attempt has failed, by their `start_ts`.
+    unfinished: BTreeMap<u64, Progress>,
+}
+
+/// The secondaries that are known to be locked for async commit.
+#[derive(Clone, Copy, Default)]
+struct Progress {
+    /// Their number, from the start of the primary's list.
+    locked_keys: usize,
+    /// Their largest `min_commit_ts`.
+    min_commit_ts: u64,
+}
+
+/// The right to finish one transaction. Dropping this gives it back, and saves the progress.
 struct Turn {
     finishing: Finishing,
     start_version: u64,
+    /// `None` before the first step, and when the outcome is written.
+    progress: Option<Progress>,
 }
 
 impl Finishing {
     /// Registers a transaction. Returns `None` if another request is already finishing it.
     fn turn(&self, start_version: u64) -> Option<Turn> {
-        let mut now = self.start_versions.lock().unwrap_or_else(PoisonError::into_inner);
-        now.insert(start_version).then(|| Turn { finishing: self.clone(), start_version })
+        let mut state = self.state();
+        state.running.insert(start_version).then(|| {
+            let progress = state.unfinished.remove(&start_version);
+            Turn { finishing: self.clone(), start_version, progress }
+        })
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        let mut now = self.finishing.start_versions.lock().unwrap_or_else(PoisonError::into_inner);
-        now.remove(&self.start_version);
+        let mut state = self.finishing.state();
+        state.running.remove(&self.start_version);
+        state.unfinished.extend(self.progress.map(|progress| (self.start_version, progress)));
+        if state.unfinished.len() > MAX_UNFINISHED_TXNS {
+            state.unfinished.pop_last();
+        }
     }
 }
 
@@ -83,11 +150,10 @@ impl<S: Storage> TxnApi<S> {
     pub(super) async fn finish(&self, context: &Context, primary: &LockInfo) {
         // Many requests may find the same lock, but only one checks the keys. The others report
         // that the transaction is alive, and their clients retry.
-        let Some(_turn) = self.finishing.turn(primary.lock_version) else { return };
-        let keys = primary.secondaries.iter().map(|key| key.to_vec()).collect();
-        let asking = self.check_everywhere(context, primary.lock_version, keys);
-        let Ok(answers) = self.in_time(asking).await else { return };
-        let written = match commands::async_fate(primary, &answers) {
+        let Some(mut turn) = self.finishing.turn(primary.lock_version) else { return };
+        let progress = turn.progress.get_or_insert_default();
+        let Ok(outcome) = self.find_outcome(context, primary, progress).await else { return };
+        let written = match outcome {
             TxnOutcome::Committed(commit_ts) => {
                 let request = CommitRequest {
                     context: Some(context.clone()),
@@ -102,7 +168,57 @@ impl<S: Storage> TxnApi<S> {
             }
         };
         // On failure, the next check of the primary shows the reason.
-        drop(written);
+        if written.is_ok() {
+            turn.progress = None;
+        }
+    }
+
+    /// Checks the secondaries after `progress`, and notes each step there.
+    async fn find_outcome(
+        &self,
+        context: &Context,
+        primary: &LockInfo,
+        progress: &mut Progress,
+    ) -> Result<TxnOutcome> {
+        // A single storage answers for all keys at once.
+        let is_wide = self.elsewhere.is_some() && primary.secondaries.len() > MAX_STEP_KEYS;
+        let timeout_ms = if is_wide { WIDE_STEP_TIMEOUT_MS } else { OTHER_REGIONS_TIMEOUT_MS };
+        let mut step = primary.clone();
+        loop {
+            let rest = primary.secondaries.get(progress.locked_keys..).unwrap_or_default();
+            let is_last = !is_wide || rest.len() <= MAX_STEP_KEYS;
+            step.secondaries = if is_last { rest } else { &rest[..MAX_STEP_KEYS] }.to_vec();
+            step.min_commit_ts = primary.min_commit_ts.max(progress.min_commit_ts);
+            let keys = step.secondaries.iter().map(|key| key.to_vec()).collect();
+            let asking = self.check_everywhere(context, primary.lock_version, keys);
+            let answers = self.within(timeout_ms, asking).await?;
+            let has_commit = answers.iter().any(|answer| answer.commit_ts > 0);
+            match commands::async_fate(&step, &answers) {
+                TxnOutcome::Committed(so_far) if !is_last && !has_commit => {
+                    progress.locked_keys += MAX_STEP_KEYS;
+                    progress.min_commit_ts = so_far.get();
+                }
+                outcome => return Ok(outcome),
+            }
+        }
+    }
+
+    /// Checks the status at a primary that may be in another region. Call this without latches.
+    ///
+    /// # Errors
+    /// `StaleCommand`, if its region does not answer in time. The errors of
+    /// [`TxnApi::check_txn_status_as_tikv`].
+    pub(crate) async fn ask_primary(
+        &self,
+        request: CheckTxnStatusRequest,
+    ) -> Result<CheckTxnStatusResponse> {
+        let Some(elsewhere) = &self.elsewhere else {
+            let report_missing = !request.rollback_if_not_exist;
+            return Box::pin(self.status(&request, report_missing, commands::check_txn_status))
+                .await;
+        };
+        let mut status = self.in_time(elsewhere.check_txn_status(request)).await?;
+        status.error.take().map_or(Ok(status), |error| Err(error.into()))
     }
 
     /// Rolls back a primary that may be in another region.
@@ -110,7 +226,7 @@ impl<S: Storage> TxnApi<S> {
     /// # Errors
     /// `abort`, if the primary is committed. `StaleCommand`, if its region does not answer in time;
     /// the client then retries. Errors of the storage.
-    pub(super) async fn roll_back_primary(
+    pub(crate) async fn roll_back_primary(
         &self,
         context: &Context,
         start_version: u64,
@@ -133,7 +249,8 @@ impl<S: Storage> TxnApi<S> {
         }
         let keys = vec![key.clone().into()];
         let request = BatchRollbackRequest { start_version, keys, ..Default::default() };
-        self.execute(context, [key], |reader| commands::batch_rollback(reader, &request)).await?;
+        self.run_command(context, [key], |reader| commands::batch_rollback(reader, &request))
+            .await?;
         Ok(())
     }
 
@@ -156,9 +273,13 @@ impl<S: Storage> TxnApi<S> {
     }
 
     async fn in_time<T>(&self, asking: impl Future<Output = Result<T>>) -> Result<T> {
+        self.within(OTHER_REGIONS_TIMEOUT_MS, asking).await
+    }
+
+    async fn within<T>(&self, millis: u64, asking: impl Future<Output = Result<T>>) -> Result<T> {
         let mut answer = Err(later("another region did not answer in time: retry".into()));
         let waiting = async { answer = asking.await };
-        before(waiting, &mut self.timer.sleep(OTHER_REGIONS_TIMEOUT_MS)).await;
+        before(waiting, &mut self.timer.sleep(millis)).await;
         answer
     }
 }

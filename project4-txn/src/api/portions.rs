@@ -20,7 +20,7 @@ impl<S: Storage> TxnApi<S> {
     ///
     /// # Errors
     /// The errors of [`TxnApi::execute_in_portions`].
-    pub(super) async fn execute_on_locks<R: Default + Send>(
+    pub(crate) async fn execute_on_locks<R: Default + Send>(
         &self,
         context: &Context,
         search: &ResolveLockRequest,
@@ -53,7 +53,7 @@ impl<S: Storage> TxnApi<S> {
         let (mut rest, mut most) = (keys, PORTION_KEYS);
         loop {
             let (portion, later) = rest.split_at(most.min(rest.len()));
-            let attempt = self.execute(context, portion, |reader| {
+            let attempt = self.run_command(context, portion, |reader| {
                 let decided = decide(reader, portion)?;
                 if portion.len() > 1 && commands::entry_len(&decided.modifies) > PORTION_BYTES {
                     return Ok(Decided::only(None));

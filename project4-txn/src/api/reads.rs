@@ -194,7 +194,7 @@ impl<S: Storage> TxnApi<S> {
     ///
     /// # Errors
     /// The errors of [`TxnApi::wait_for_horizon`].
-    pub(super) async fn note(&self, timestamps: &[u64]) -> Result<()> {
+    pub(crate) async fn note(&self, timestamps: &[u64]) -> Result<()> {
         // One answer of the oracle covers all timestamps of the request.
         let points_in_time = timestamps.iter().copied().filter(|&ts| ts != u64::MAX);
         self.wait_for_horizon(points_in_time.max().unwrap_or_default()).await?;

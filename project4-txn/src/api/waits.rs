@@ -63,7 +63,7 @@ impl<S: Storage> TxnApi<S> {
         let mut patience: Option<Sleep> = None;
         loop {
             let keys = request.mutations.iter().map(|mutation| &mutation.key);
-            let attempt = self.execute(&context, keys, |reader| self.attempt(reader, request));
+            let attempt = self.run_command(&context, keys, |reader| self.attempt(reader, request));
             let (mut wait, locked) = match attempt.await? {
                 Attempt::Locked(response) => return Ok(*response),
                 Attempt::Wait(wait, locked) => (wait, locked),

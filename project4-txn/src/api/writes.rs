@@ -1,17 +1,20 @@
 //! The handlers of Percolator's writes: prewrite, commit, rollback, and the calls with which others
 //! finish a transaction or its client keeps it alive.
 //!
-//! Each handler checks its request, and passes its command to `execute`. The handlers of TiKV's
-//! other writes are in `writes/`: `async_commit.rs`, `pessimistic.rs` and `gc.rs`.
+//! Each handler checks its request, and passes its command to `execute`, by way of `run_command`.
+//! The handlers of TiKV's other writes are in `writes/`: `async_commit.rs`, `pessimistic.rs` and
+//! `gc.rs`.
 
 mod async_commit;
 mod gc;
 mod pessimistic;
 
+use std::collections::BTreeSet;
+
 use proto::kvrpcpb::{
     BatchRollbackRequest, BatchRollbackResponse, CleanupRequest, CleanupResponse, CommitRequest,
-    CommitResponse, PrewriteRequest, PrewriteResponse, ResolveLockRequest, ResolveLockResponse,
-    TxnHeartBeatRequest, TxnHeartBeatResponse,
+    CommitResponse, Context, PrewriteRequest, PrewriteResponse, ResolveLockRequest,
+    ResolveLockResponse, TxnHeartBeatRequest, TxnHeartBeatResponse,
 };
 use standalone::Storage;
 use standalone::storage::MAX_BATCH_LEN;
@@ -19,6 +22,7 @@ use standalone::storage::MAX_BATCH_LEN;
 use super::checks::{can_be_locked, check_prewrite, check_resolve};
 use super::{TxnApi, context};
 use crate::commands::{self, Decided};
+use crate::mvcc::{LockKind, MvccReader};
 use crate::{Error, Result};
 
 /// The result of one attempt to roll back.
@@ -32,6 +36,21 @@ enum RollbackStep {
 }
 
 impl<S: Storage> TxnApi<S> {
+    /// Calls `execute`, while no range with one of these keys is being deleted. Every command must
+    /// come through here: see `concurrency/deletions.rs`.
+    pub(crate) async fn run_command<K: AsRef<[u8]>, R: Send>(
+        &self,
+        context: &Context,
+        keys: impl IntoIterator<Item = K>,
+        decide: impl FnOnce(&MvccReader) -> Result<Decided<R>> + Send,
+    ) -> Result<R> {
+        let keys: Vec<K> = keys.into_iter().collect();
+        let first = keys.iter().map(K::as_ref).min().unwrap_or_default();
+        let last = keys.iter().map(K::as_ref).max().unwrap_or_default();
+        let _turn = self.concurrency.deletions().begin_command(first, last).await;
+        self.execute(context, keys, decide).await
+    }
+
     /// Phase one of a commit. Async commit and one-phase commit wait until the region's `max_ts` is
     /// in sync. They may have committed the transaction in an earlier attempt, so they are refused
     /// only if the keys show no such attempt.
@@ -46,30 +65,32 @@ impl<S: Storage> TxnApi<S> {
     /// Works like [`TxnApi::kv_prewrite`], but looks for an earlier attempt before it refuses an
     /// ordinary prewrite, too. Servers need that: after a split, official clients repeat a one-phase
     /// commit as ordinary prewrites, and do not wait for a lock that they meet.
-    #[cfg(feature = "server")]
-    pub(crate) async fn prewrite_as_tikv(
-        &self,
-        request: PrewriteRequest,
-    ) -> Result<PrewriteResponse> {
+    ///
+    /// A timestamp that this store chooses is also above the last commit of each key, even if the
+    /// transaction has not locked that key.
+    ///
+    /// # Errors
+    /// The errors of [`TxnApi::kv_prewrite`].
+    pub async fn prewrite_as_tikv(&self, request: PrewriteRequest) -> Result<PrewriteResponse> {
         self.prewrite(request, true).await
     }
 
     async fn prewrite(
         &self,
         request: PrewriteRequest,
-        may_have_committed: bool,
+        is_server: bool,
     ) -> Result<PrewriteResponse> {
         check_prewrite(&request)?;
         self.wait_for_horizon(request.start_version.max(request.for_update_ts)).await?;
         let context = context(request.context.as_ref());
         if request.use_async_commit || request.try_one_pc {
-            return self.prewrite_and_promise(&context, &request).await;
+            return self.prewrite_and_promise(&context, &request, is_server).await;
         }
         let keys = request.mutations.iter().map(|mutation| &mutation.key);
-        self.execute(&context, keys, |reader| {
+        self.run_command(&context, keys, |reader| {
             let checked = self.read_in_prewrite(&request);
             let attempt = checked.and_then(|()| commands::prewrite(reader, &request, None));
-            if may_have_committed {
+            if is_server {
                 return commands::unless_repeated(reader, &request, attempt);
             }
             attempt
@@ -91,7 +112,7 @@ impl<S: Storage> TxnApi<S> {
     /// `error`: see [`commands::commit`]. Errors of the storage.
     pub async fn kv_commit(&self, request: CommitRequest) -> Result<CommitResponse> {
         let context = context(request.context.as_ref());
-        self.execute(&context, &request.keys, |reader| commands::commit(reader, &request)).await
+        self.run_command(&context, &request.keys, |reader| commands::commit(reader, &request)).await
     }
 
     /// Rolls back all keys, or none. Prewrites that arrive later fail. If the changes do not fit
@@ -108,7 +129,7 @@ impl<S: Storage> TxnApi<S> {
         self.note(&[request.start_version]).await?;
         let mut primary_went = false;
         loop {
-            let attempt = self.execute(&context, &request.keys, |reader| {
+            let attempt = self.run_command(&context, &request.keys, |reader| {
                 let absent = commands::absent_primary(reader, &request)?;
                 if let Some(primary) = absent.filter(|_| !primary_went) {
                     return Ok(Decided::only(RollbackStep::PrimaryFirst(primary)));
@@ -142,18 +163,44 @@ impl<S: Storage> TxnApi<S> {
         .await
     }
 
+    /// Returns the primaries that the transaction's prewritten locks on the request's keys name.
+    pub(crate) async fn prewritten_primaries(
+        &self,
+        request: &BatchRollbackRequest,
+    ) -> Result<BTreeSet<Vec<u8>>> {
+        let reader = self.open(&context(request.context.as_ref())).await?;
+        let mut primaries = BTreeSet::new();
+        for key in request.keys.iter().filter(|key| can_be_locked(key)) {
+            if let Some(lock) = MvccReader::new(&reader).load_lock(key)?
+                && lock.start_ts.get() == request.start_version
+                && lock.kind != LockKind::Pessimistic
+            {
+                primaries.insert(lock.primary);
+            }
+        }
+        Ok(primaries)
+    }
+
     /// Rolls back a transaction at its primary if its time to live has expired.
     ///
     /// # Errors
     /// `error`: see [`commands::cleanup`]. Errors of the storage.
     pub async fn kv_cleanup(&self, request: CleanupRequest) -> Result<CleanupResponse> {
+        self.cleanup(&request, commands::cleanup).await
+    }
+
+    /// Serves a Cleanup with [`commands::cleanup`], or with a command around it.
+    pub(crate) async fn cleanup(
+        &self,
+        request: &CleanupRequest,
+        command: fn(&MvccReader, &CleanupRequest) -> Result<Decided<CleanupResponse>>,
+    ) -> Result<CleanupResponse> {
         if !can_be_locked(&request.key) {
             return Ok(CleanupResponse::default());
         }
         let context = context(request.context.as_ref());
         self.note(&[request.start_version]).await?;
-        let ask =
-            || self.execute(&context, [&request.key], |reader| commands::cleanup(reader, &request));
+        let ask = || self.run_command(&context, [&request.key], |reader| command(reader, request));
         let answer = ask().await;
         let Err(Error::Key(error)) = &answer else { return answer };
         let now = if request.current_ts == 0 { u64::MAX } else { request.current_ts };
@@ -175,7 +222,7 @@ impl<S: Storage> TxnApi<S> {
         request: TxnHeartBeatRequest,
     ) -> Result<TxnHeartBeatResponse> {
         let context = context(request.context.as_ref());
-        self.execute(&context, [&request.primary_lock], |reader| {
+        self.run_command(&context, [&request.primary_lock], |reader| {
             commands::txn_heart_beat(reader, &request)
         })
         .await
@@ -192,14 +239,19 @@ impl<S: Storage> TxnApi<S> {
         &self,
         request: ResolveLockRequest,
     ) -> Result<ResolveLockResponse> {
-        check_resolve(&request)?;
-        let context = context(request.context.as_ref());
-        let mut transactions = vec![request.start_version];
-        transactions.extend(request.txn_infos.iter().map(|info| info.txn));
-        self.note(&transactions).await?;
+        let context = self.begin_resolve(&request).await?;
         self.execute_on_locks(&context, &request, |reader, keys| {
             commands::resolve_lock(reader, &request, keys)
         })
         .await
+    }
+
+    /// Checks a ResolveLock, and raises `max_ts` to its transactions. Returns its context.
+    pub(crate) async fn begin_resolve(&self, request: &ResolveLockRequest) -> Result<Context> {
+        check_resolve(request)?;
+        let mut transactions = vec![request.start_version];
+        transactions.extend(request.txn_infos.iter().map(|info| info.txn));
+        self.note(&transactions).await?;
+        Ok(context(request.context.as_ref()))
     }
 }

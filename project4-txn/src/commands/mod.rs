@@ -69,7 +69,7 @@ mod status;
 use standalone::Modify;
 
 pub use commit::commit;
-pub(crate) use errors::txn_not_found;
+pub(crate) use errors::{locked, primary_mismatch, txn_not_found};
 pub use finish::{
     Fate, TxnOutcome, absent_primary, async_fate, async_primary, is_outlived, outlived,
 };

@@ -331,7 +331,8 @@ impl<S: Storage> Tikv for TxnService<S> {
         request: Request<BatchRollbackRequest>,
     ) -> Answer<BatchRollbackResponse> {
         let txn = self.writing(Writer::at(request.get_ref().start_version), Refusal::of_rollback);
-        self.write(Part::Recovery, request, |r| async move { txn.kv_batch_rollback(r).await }).await
+        let client = Client::of(&request);
+        self.write(Part::Recovery, request, |r| client.batch_rollback(txn, r)).await
     }
 
     async fn kv_pessimistic_lock(
@@ -349,8 +350,8 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<PessimisticRollbackRequest>,
     ) -> Answer<PessimisticRollbackResponse> {
-        let txn = self.txn.clone();
-        let release = |r| async move { txn.kv_pessimistic_rollback(r).await };
+        let (txn, client) = (self.txn.clone(), Client::of(&request));
+        let release = |r| client.pessimistic_rollback(txn, r);
         self.write(Part::Transactions, request, release).await.map(repeat_error)
     }
 
@@ -375,8 +376,8 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<CheckSecondaryLocksRequest>,
     ) -> Answer<CheckSecondaryLocksResponse> {
-        let txn = self.txn.clone();
-        let check = |r| async move { txn.kv_check_secondary_locks(r).await };
+        let (txn, client) = (self.txn.clone(), Client::of(&request));
+        let check = |r| client.check_secondary_locks(txn, r);
         self.write(Part::Recovery, request, check).await.map(repeat_error)
     }
 
@@ -385,13 +386,14 @@ impl<S: Storage> Tikv for TxnService<S> {
         request: Request<ResolveLockRequest>,
     ) -> Answer<ResolveLockResponse> {
         let txn = self.txn.clone();
-        let resolve = |r| async move { txn.kv_resolve_lock(r).await };
+        let resolve = |r| async move { txn.resolve_lock_by_primary(r).await };
         self.write(Part::Recovery, request, resolve).await.map(repeat_error)
     }
 
     async fn kv_cleanup(&self, request: Request<CleanupRequest>) -> Answer<CleanupResponse> {
         let txn = self.txn.clone();
-        self.write(Part::Recovery, request, |r| async move { txn.kv_cleanup(r).await }).await
+        self.write(Part::Recovery, request, |r| async move { txn.cleanup_by_primary(r).await })
+            .await
     }
 
     async fn kv_gc(&self, request: Request<GcRequest>) -> Answer<GcResponse> {

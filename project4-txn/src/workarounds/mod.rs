@@ -3,10 +3,16 @@
 //! Nothing here is a lesson, and no hole depends on it. Each case changes or refuses a request
 //! before the ordinary handler sees it, or changes that handler's answer. A store recognizes a client
 //! by its user agent, whatever its version, because forks and later builds inherit a mistake. Any
-//! other client gets the ordinary answer.
+//! other client gets the ordinary answer, unless the table says "any".
 //!
 //! | client | its mistake | the store | file |
 //! |---|---|---|---|
+//! | any | resolves a lock by the status of another key | asks the lock's own primary | `own_primary.rs` |
+//! | Rust 0.4.0 | rolls back after a commit that may have succeeded | begins at the primary | `own_primary.rs` |
+//! | Go | decides an async commit that its owner may roll back | lets the primary decide first | `own_primary.rs` |
+//! | any | asks at a primary that the owner has abandoned | decides nothing there | `abandoned_primary.rs` |
+//! | Rust 0.4.0, Python 0.0.4 | does not notice that its lock was removed | leaves a record | `lost_locks.rs` |
+//! | Go | writes a key without a check for conflicts | commits above its last version | `unchecked_keys.rs` |
 //! | Rust 0.4.0 | reports `txn_not_found` to its user | waits for the primary itself | `status.rs` |
 //! | Rust 0.4.0 | its `gc` overlooks a missing secondary | lets it ask again | `status.rs` |
 //! | Rust 0.4.0, Python 0.0.4 | commits a key that it only checks | locks that key | `checked_keys.rs` |
@@ -17,19 +23,24 @@
 //! The last case needs no recognition: the error also stays where TiKV puts it. Raw calls have
 //! cases of that kind, too. They are in project 1, and `docs/src/errors.md` lists them.
 //!
-//! Each case names the test that shows the mistake, in `grader/interop/tests/clients`. When a new
-//! release of a client passes that test without the case, it does not need to be recognized.
+//! Each case names the test that shows the mistake, in `grader/interop/tests/clients` or in
+//! `grader/oracle/tests/clients/stories`. When a new release of a client passes that test without the
+//! case, it does not need to be recognized.
 //!
 //! Mistakes that no answer can prevent are listed in `docs/src/clients.md`.
 
+mod abandoned_primary;
 mod checked_keys;
 #[cfg(feature = "server")]
 mod java;
+mod lost_locks;
 #[cfg(feature = "server")]
 mod overlooked;
+mod own_primary;
 #[cfg(feature = "server")]
 mod requests;
 mod status;
+mod unchecked_keys;
 
 pub(crate) use checked_keys::locks_only_checked_keys;
 #[cfg(feature = "server")]
@@ -39,3 +50,4 @@ pub(crate) use overlooked::repeat_error;
 #[cfg(feature = "server")]
 pub(crate) use requests::Client;
 pub(crate) use status::FirstAsked;
+pub(crate) use unchecked_keys::last_unchecked_commit;

@@ -12,10 +12,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use proto::errorpb::{self, StaleCommand};
 use proto::kvrpcpb::{CheckTxnStatusRequest, CheckTxnStatusResponse};
 use standalone::Storage;
 
+use super::own_primary::unfinished;
 use crate::commands::{self, GRACE_MS};
 use crate::{Error, Result, TimeStamp, TxnApi};
 
@@ -48,8 +48,8 @@ impl FirstAsked {
 }
 
 impl<S: Storage> TxnApi<S> {
-    /// Works like [`TxnApi::kv_check_txn_status`], but a missing primary has three seconds from the
-    /// first question about it, however old the transaction is.
+    /// Works like [`TxnApi::check_txn_status_as_tikv`], but a missing primary has three seconds from
+    /// the first question about it, however old the transaction is.
     ///
     /// # Errors
     /// The errors of [`TxnApi::kv_check_txn_status`]. `StaleCommand`, if `current_ts` is the largest
@@ -61,11 +61,11 @@ impl<S: Storage> TxnApi<S> {
         let now = TimeStamp::new(request.current_ts);
         // The client's `gc` asks at the largest timestamp, at which everything has expired.
         if now == TimeStamp::MAX {
-            return unless_unfinished(self.kv_check_txn_status(request).await?);
+            return unless_unfinished(self.status_on_server(&request, false).await?);
         }
         // Nothing expires at time 0, so no grace starts then.
         if request.rollback_if_not_exist || now.is_zero() {
-            return self.kv_check_txn_status(request).await;
+            return self.status_on_server(&request, false).await;
         }
         match self.check_txn_status_as_tikv(request.clone()).await {
             Err(Error::Key(error)) if error.txn_not_found.is_some() => {}
@@ -74,7 +74,7 @@ impl<S: Storage> TxnApi<S> {
         let (first_asked, timer) = self.grace_state();
         let end = first_asked.note(request.lock_ts, now.physical()) + GRACE_MS;
         if now.physical() > end {
-            return self.kv_check_txn_status(request).await;
+            return self.status_on_server(&request, false).await;
         }
         // The primary of a young transaction is about to arrive, so its reader should not wait long.
         if !commands::is_young(&request) {
@@ -94,8 +94,5 @@ fn unless_unfinished(status: CheckTxnStatusResponse) -> Result<CheckTxnStatusRes
     let Some(lock) = status.lock_info.as_ref().filter(|lock| lock.use_async_commit) else {
         return Ok(status);
     };
-    let message = format!("transaction {} is not finished yet: retry", lock.lock_version);
-    let error =
-        errorpb::Error { message, stale_command: Some(StaleCommand {}), ..Default::default() };
-    Err(standalone::Error::Region(Box::new(error)).into())
+    Err(unfinished(lock.lock_version))
 }

@@ -17,7 +17,7 @@ use crate::api::{TxnApi, context, is_indefinite};
 use crate::commands::{self, Decided};
 use crate::concurrency::MemoryLocks;
 use crate::mvcc::{Lock, LockKind};
-use crate::workarounds::locks_only_checked_keys;
+use crate::workarounds::{last_unchecked_commit, locks_only_checked_keys};
 use crate::{Result, TimeStamp};
 
 impl<S: Storage> TxnApi<S> {
@@ -27,22 +27,27 @@ impl<S: Storage> TxnApi<S> {
         &self,
         context: &Context,
         request: &PrewriteRequest,
+        is_server: bool,
     ) -> Result<PrewriteResponse> {
         loop {
             self.wait_until_synced(context.region_id).await?;
             let mut promised = None;
             let result = self
-                .execute(context, keys(request), |reader| {
+                .run_command(context, keys(request), |reader| {
                     // Check again now that the reader has a term: the leader may have changed
                     // during the wait.
                     if !self.concurrency.is_synced(context.region_id) {
                         return Ok(Decided::only(None));
                     }
                     let attempt = self.read_in_prewrite(request).and_then(|()| {
+                        let mut lowest = floor(request);
+                        if is_server {
+                            lowest = lowest.max(last_unchecked_commit(reader, request)?.next());
+                        }
                         let chosen = if locks_only_checked_keys(request) {
-                            floor(request)
+                            lowest
                         } else {
-                            promised.insert(self.promise(request)).min_commit_ts()
+                            promised.insert(self.promise(request, lowest)).min_commit_ts()
                         };
                         // Above the client's limit, the transaction continues as an ordinary one.
                         let allowed =
@@ -64,10 +69,10 @@ impl<S: Storage> TxnApi<S> {
     }
 
     /// Chooses the lowest commit timestamp of a request, and takes memory locks on its keys.
-    fn promise(&self, request: &PrewriteRequest) -> MemoryLocks {
+    fn promise(&self, request: &PrewriteRequest, lowest: TimeStamp) -> MemoryLocks {
         let start_ts = TimeStamp::new(request.start_version);
         let lock = Lock::new(LockKind::Put, &request.primary_lock, start_ts, request.lock_ttl);
-        self.concurrency.promise(floor(request), lock, keys(request))
+        self.concurrency.promise(lowest, lock, keys(request))
     }
 
     /// Checks whether an async-commit transaction has locked all of these keys: see
@@ -84,7 +89,7 @@ impl<S: Storage> TxnApi<S> {
         }
         let context = context(request.context.as_ref());
         self.note(&[request.start_version]).await?;
-        self.execute(&context, &request.keys, |reader| {
+        self.run_command(&context, &request.keys, |reader| {
             commands::check_secondary_locks(reader, &request)
         })
         .await

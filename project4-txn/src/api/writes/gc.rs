@@ -31,14 +31,15 @@ impl<S: Storage> TxnApi<S> {
             let garbage = commands::garbage(&MvccReader::new(&reader), &start, safe_point)?;
             drop(reader);
             let keys = &garbage.keys;
-            self.execute(&context, keys, |reader| commands::collect(reader, keys, safe_point))
+            self.run_command(&context, keys, |reader| commands::collect(reader, keys, safe_point))
                 .await?;
             from = garbage.next;
         }
         Ok(GcResponse::default())
     }
 
-    /// Removes a range of keys with all versions and locks. It ignores running transactions.
+    /// Removes a range of keys with all versions and locks. It ignores running transactions, but
+    /// waits for their running commands.
     ///
     /// # Errors
     /// Errors of the storage.
@@ -67,6 +68,7 @@ impl<S: Storage> TxnApi<S> {
     }
 
     async fn destroy(&self, context: &Context, start: &[u8], end: &[u8]) -> Result<()> {
+        let _turn = self.concurrency.deletions().begin_deletion(start, end).await;
         self.storage.write(context, commands::delete_range(start, end)).await?;
         self.waits.released_all();
         Ok(())

@@ -69,7 +69,7 @@ async fn one_read_of_the_rust_client_gets_past_the_secondary_of_a_dead_transacti
 /// An old pessimistic lock can name a key that has become a secondary. Its lock lists no other keys,
 /// so it looks like that of a complete transaction.
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_question_at_its_primary_finishes_an_async_commit() {
+async fn an_async_commit_is_finished_only_at_its_primary() {
     let mut store = Store::start().await;
     let start = store.now().await - 10 * SECOND;
     let mut request = prewrite(mutation(Op::Put, &"primary".into()), start);
@@ -79,13 +79,12 @@ async fn only_a_question_at_its_primary_finishes_an_async_commit() {
     assert_eq!(store.prewrite(&request).await.errors, []);
 
     let at_primary = question(&request, store.now().await);
-    let ask = CheckTxnStatusRequest { primary_key: "secondary".into(), ..at_primary.clone() };
-    store.calls.kv_check_txn_status(ask).await.unwrap();
+    let ask = CheckTxnStatusRequest { primary_key: "secondary".into(), ..at_primary };
+    let status = store.calls.kv_check_txn_status(ask).await.unwrap().into_inner();
+    assert_eq!((status.error, status.lock_ttl, status.commit_version), (None, 0, 0));
     let ask =
         CleanupRequest { key: "secondary".into(), start_version: start, ..Default::default() };
-    store.calls.kv_cleanup(ask).await.unwrap();
-    assert_eq!(store.locked_keys().await, ["primary", "secondary"]);
-
-    let status = store.calls.kv_check_txn_status(at_primary).await.unwrap().into_inner();
-    assert_eq!((status.error, status.lock_ttl, status.commit_version), (None, 0, 0));
+    let answer = store.calls.kv_cleanup(ask).await.unwrap().into_inner();
+    assert_eq!((answer.error, answer.commit_version), (None, 0));
+    assert_eq!(store.locked_keys().await, ["secondary"]);
 }

@@ -113,7 +113,9 @@ pub async fn resolve(
     }
     let position = keys::encode(&locks[0].key);
     let keys = locks.iter().map(|lock| lock.key.clone()).collect();
-    let error = if is_pessimistic {
+    // The Rust client would not notice that a lock was released, and sets no `min_commit_ts`. A
+    // ResolveLock leaves the records that stop it.
+    let error = if is_pessimistic && locks.iter().all(|lock| lock.min_commit_ts > 0) {
         // These locks may name an outdated primary, so the status must not decide prewritten keys.
         let for_update_ts = locks.iter().map(|lock| lock.lock_for_update_ts).max().unwrap_or(0);
         let ask =

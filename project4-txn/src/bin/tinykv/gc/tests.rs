@@ -3,9 +3,11 @@
 use axum::Router;
 use multiraft::raftstore::server::Links;
 use proto::kvrpcpb::{
-    CommitRequest, Mutation, MvccGetByKeyRequest, Op, PrewriteRequest, RawDeleteRequest,
-    RawGetRequest, RawPutRequest, SplitRegionRequest,
+    CommitRequest, Mutation, MvccGetByKeyRequest, Op, PessimisticLockRequest, PrewriteRequest,
+    RawDeleteRequest, RawGetRequest, RawPutRequest, SplitRegionRequest,
 };
+use proto::tikvpb::tikv_client::TikvClient;
+use tonic::transport::Endpoint;
 use txn::mvcc::key::{encode, version_key};
 use txn::server::{Config, Pages, Playground, PlaygroundConfig, Solo};
 
@@ -120,6 +122,30 @@ async fn a_live_lock_holds_the_safe_point() {
     commit_primary(&client, start).await;
     let report = collect_all(&client).await;
     assert_eq!((report.held_by, report.resolved_locks), (None, Some(2)));
+}
+
+/// Only the Go client sets `min_commit_ts`, and only the others need a record.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pessimistic_lock_leaves_a_record_unless_it_is_the_go_clients() {
+    let (server, client) = solo().await;
+    let endpoint = Endpoint::from_shared(format!("http://{}", server.addr()));
+    let mut store = TikvClient::new(endpoint.unwrap().connect_lazy());
+    let start = an_hour_ago(&client).await;
+    for (key, start_version, min_commit_ts) in [("rust", start, 0), ("go", start + 1, start + 2)] {
+        let ask = PessimisticLockRequest {
+            mutations: vec![Mutation { key: key.into(), ..Default::default() }],
+            primary_lock: "has not arrived".into(),
+            start_version,
+            for_update_ts: start_version,
+            min_commit_ts,
+            ..Default::default()
+        };
+        assert_eq!(store.kv_pessimistic_lock(ask.clone()).await.unwrap().into_inner().errors, []);
+        let now = client.timestamp().await.unwrap();
+        assert_eq!(locks::Search::run(&client, now, now).await.unwrap().resolved_locks, 1);
+        let again = store.kv_pessimistic_lock(ask).await.unwrap().into_inner();
+        assert_eq!(again.errors.is_empty(), key == "go", "{key}: {again:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
