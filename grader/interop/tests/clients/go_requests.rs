@@ -4,6 +4,7 @@
 mod cluster;
 mod java;
 mod locks;
+mod primaries;
 mod reads;
 mod status;
 mod workarounds;

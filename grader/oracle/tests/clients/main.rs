@@ -19,6 +19,7 @@
 //! | `resolver` | what a client does about another transaction's lock |
 //! | `cluster`, `net` | the stores; the network, the clock and the timestamp oracle |
 //! | `history`, `rpc` | the record of a run and its rules; the text form of calls |
+//! | `stories` | scripted calls without randomness, for the workarounds of the servers |
 //!
 //! These tests check given code, so they are not graded. `SIM_SEEDS=1000` runs more seeds, and
 //! `SIM_SEED=7` runs one.
@@ -35,6 +36,7 @@ mod history;
 mod net;
 mod resolver;
 mod rpc;
+mod stories;
 
 #[allow(dead_code, reason = "these tests use the parts of the graded store, not the whole")]
 #[path = "../../../../project4-txn/tests/adapters"]

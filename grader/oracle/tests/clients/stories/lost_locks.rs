@@ -1,0 +1,63 @@
+//! Another client removes a pessimistic lock, and its owner then locks the key again.
+
+use proto::kvrpcpb::{Action, MvccInfo, PessimisticRollbackRequest};
+use txn::Error;
+use txn_suite::harness::world::ms;
+
+use super::{LATE, START, World, go_lock, question_about_pessimistic_lock, rust_lock, write};
+
+/// The ways to remove the lock on `alice`.
+const REMOVALS: [fn(&mut World); 3] = [
+    |world| {
+        let status = world.status(question_about_pessimistic_lock(b"alice", LATE)).unwrap();
+        // The Go client would remember `TtlExpireRollback` as the outcome.
+        assert_eq!(status.action(), Action::TtlExpirePessimisticRollback);
+    },
+    |world| world.release_as_go(&["alice"], START),
+    |world| world.release_as_go(&[], START),
+];
+
+impl World {
+    fn release_as_go(&mut self, keys: &[&'static str], for_update_ts: u64) {
+        let keys = keys.iter().map(|&key| key.into()).collect();
+        let request =
+            PessimisticRollbackRequest { context: None, start_version: START, for_update_ts, keys };
+        let release = async move |api: super::world::Api| {
+            api.pessimistic_rollback_with_records(request).await
+        };
+        self.call(b"alice", release).unwrap();
+    }
+}
+
+#[test]
+fn an_owner_that_has_lost_its_lock_cannot_lock_the_key_again() {
+    for remove in REMOVALS {
+        let mut world = World::new();
+        world.lock(rust_lock(b"alice", b"alice", START)).unwrap();
+        remove(&mut world);
+        assert_eq!(world.value(b"alice"), "absent");
+        let again = world.lock(rust_lock(b"alice", b"alice", LATE + ms(1)));
+        assert!(matches!(&again, Err(Error::Key(error)) if error.conflict.is_some()), "{again:?}");
+    }
+}
+
+#[test]
+fn a_go_transaction_may_lock_the_key_again_under_another_primary() {
+    for remove in REMOVALS {
+        let mut world = World::new();
+        world.lock(go_lock(b"alice", b"alice", START)).unwrap();
+        remove(&mut world);
+        assert_eq!(world.stored(b"alice"), MvccInfo::default());
+        world.lock(go_lock(b"alice", b"carol", LATE + ms(1))).unwrap();
+    }
+}
+
+#[test]
+fn a_release_that_removes_no_lock_leaves_no_record() {
+    let mut world = World::new();
+    world.lock(rust_lock(b"alice", b"alice", LATE)).unwrap();
+    world.prewrite(write(b"amy", b"alice"));
+    world.release_as_go(&["alice", "amy", "ann"], START);
+    assert_eq!([world.value(b"alice"), world.value(b"amy")], ["locked", "locked"]);
+    assert_eq!(world.stored(b"ann"), MvccInfo::default());
+}
