@@ -63,7 +63,7 @@ fn a_check_continues_where_an_earlier_one_has_failed() {
 
 #[test]
 fn a_wide_async_commit_that_lacks_a_key_is_rolled_back() {
-    for missing in [1, 64, 65, 200] {
+    for missing in [1, 16, 17, 200] {
         assert_eq!(wide_transaction(Some(missing)).outcome(), Some(0), "key {missing}");
     }
 }
