@@ -14,6 +14,7 @@
 //! | Rust 0.4.0, Python 0.0.4 | does not notice that its lock was removed | leaves a record | `lost_locks.rs` |
 //! | Go | writes a key without a check for conflicts | commits above its last version | `unchecked_keys.rs` |
 //! | Rust 0.4.0 | reports `txn_not_found` to its user | waits for the primary itself | `status.rs` |
+//! | Rust 0.4.0 | reports `primary_mismatch` to its user | lets that pessimistic lock expire | `status.rs` |
 //! | Rust 0.4.0 | its `gc` overlooks a missing secondary | lets it ask again | `status.rs` |
 //! | Rust 0.4.0, Python 0.0.4 | commits a key that it only checks | locks that key | `checked_keys.rs` |
 //! | Rust 0.3.0 | sends a reverse scan to only one region | refuses it | `requests.rs` |

@@ -4,6 +4,11 @@
 //! with `rollback_if_not_exist`. So the store gives the primary three seconds, and then rolls it
 //! back. Test: `one_read_of_the_rust_client_gets_past_the_secondary_of_a_dead_transaction`.
 //!
+//! **An abandoned primary with a pessimistic lock.** The owner has locked that key again, under its new
+//! primary. The client reports `primary_mismatch` to its user, even if the owner is dead, and its `gc`
+//! fails each time. So the expiry of that lock decides, as for clients that ask without
+//! `verify_is_primary`. Test: `the_rust_client_gets_past_an_abandoned_primary_that_is_locked_again`.
+//!
 //! **An unfinished async commit.** If the client's `gc` hears "alive", it checks the secondaries
 //! itself, overlooks one without a lock, and commits a transaction that has failed. So it hears only
 //! an outcome, or an error after which it asks again. Test:
@@ -49,15 +54,18 @@ impl FirstAsked {
 
 impl<S: Storage> TxnApi<S> {
     /// Works like [`TxnApi::check_txn_status_as_tikv`], but a missing primary has three seconds from
-    /// the first question about it, however old the transaction is.
+    /// the first question about it, however old the transaction is. The finder of a pessimistic lock
+    /// never hears `primary_mismatch`.
     ///
     /// # Errors
     /// The errors of [`TxnApi::kv_check_txn_status`]. `StaleCommand`, if `current_ts` is the largest
     /// timestamp and an async commit could not be finished; the client then retries.
     pub async fn check_txn_status_with_grace(
         &self,
-        request: CheckTxnStatusRequest,
+        mut request: CheckTxnStatusRequest,
     ) -> Result<CheckTxnStatusResponse> {
+        // A prewritten secondary is safe without this flag: see `abandoned_primary.rs`.
+        request.verify_is_primary &= !request.resolving_pessimistic_lock;
         let now = TimeStamp::new(request.current_ts);
         // The client's `gc` asks at the largest timestamp, at which everything has expired.
         if now == TimeStamp::MAX {

@@ -101,3 +101,19 @@ fn a_rollback_record_is_no_outcome_for_the_finder_of_a_pessimistic_lock() {
     let status = world.status(check(b"alice", START, LATE)).unwrap();
     assert_eq!((status.action(), status.lock_ttl), (Action::NoAction, 0));
 }
+
+#[test]
+fn the_rust_client_gets_past_an_abandoned_primary_that_is_locked_again() {
+    for (now, lock_ttl, left) in
+        [(SOON, 3_000, "locked"), (LATE, 0, "absent"), (u64::MAX, 0, "absent")]
+    {
+        let mut world = World::new();
+        world.lock(go_lock(b"bob", b"alice", START)).unwrap();
+        world.lock(go_lock(b"alice", b"carol", START + 1)).unwrap();
+        let [.., question] = questions(now);
+        let ask =
+            async move |api: super::world::Api| api.check_txn_status_with_grace(question).await;
+        assert_eq!(world.call(b"alice", ask).unwrap().lock_ttl, lock_ttl);
+        assert_eq!(world.value(b"alice"), left);
+    }
+}
