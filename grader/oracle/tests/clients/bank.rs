@@ -1,5 +1,7 @@
 //! One run: clients move money between accounts and read all of them, under faults. Then the faults
 //! end, all locks expire, and one more client resolves each lock that it meets, once.
+//!
+//! With [`Faults::mixed_clients`], each transaction chooses its kind of client, and collectors run.
 
 use std::pin::pin;
 
@@ -7,16 +9,23 @@ use futures_util::future::{Either, select};
 use proto::kvrpcpb::{KeyError, Op, PessimisticLockRequest, PessimisticRollbackRequest};
 use standalone::raw::MAX_KEY_LEN;
 use txn::client::Key;
-use txn_suite::harness::world::{TTL, lock};
+use txn_suite::harness::world::{TTL, lock, ms};
 
 use crate::client::Transaction;
-use crate::cluster::{Cluster, LETTERS, region_of};
-use crate::history::{Event, History, balance};
+use crate::cluster::{Cluster, LETTERS, by_region, region_of};
+use crate::collector::collect;
+use crate::history::{Event, History, Value, balance};
 use crate::net::{Faults, Net, TICK};
 use crate::resolver::resolve;
+use crate::rust_client::{CallError, Options, RustTransaction, resolve_region};
+use crate::sender::Sender;
 
 /// The time after which clients begin no more transactions, in milliseconds.
 const LENGTH: u64 = 20_000;
+
+/// The number of times that the last client may ask about a lock if it is the Rust client. It must
+/// outlast the three seconds that a store then gives to a missing primary.
+const MAX_RUST_QUESTIONS: usize = 40;
 
 const WRITERS: usize = 5;
 const READERS: usize = 2;
@@ -29,24 +38,48 @@ pub(crate) fn run(seed: u64, faults: Faults) -> History {
         let net = net.clone();
         cluster.spawn(async move {
             while net.now() < LENGTH {
-                if client < WRITERS {
-                    transfer(&net).await;
-                } else {
-                    audit(&net).await;
+                let net = as_one_of(&net, &Sender::CLIENTS);
+                match (client < WRITERS, net.sender) {
+                    (true, Sender::Rust) => rust_transfer(&net).await,
+                    (true, _) => transfer(&net).await,
+                    (false, Sender::Rust) => rust_audit(&net).await,
+                    (false, _) => audit(&net).await,
                 }
                 net.sleep(net.between(0, 400)).await;
             }
         });
     }
+    if faults.mixed_clients {
+        cluster.spawn(collect_often(net.clone()));
+    }
     cluster.run();
+    let last_client = as_one_of(&net, &[Sender::Go, Sender::OldGo, Sender::Rust]);
     net.state().faults = Faults::NONE;
-    cluster.spawn(resolve_all(net.clone()));
+    cluster.spawn(resolve_all(last_client));
     cluster.run();
     let mut history = std::mem::take(&mut net.state().history);
     if !history.has_failed() {
         history.check(&cluster.rows());
     }
     history
+}
+
+/// Returns a handle for one of these clients, if the run mixes them.
+fn as_one_of(net: &Net, senders: &[Sender]) -> Net {
+    if !net.faults().mixed_clients {
+        return net.clone();
+    }
+    let sender = *net.state().rng.pick(senders);
+    net.of(sender)
+}
+
+/// Runs a collector every few seconds. Its safe point is so recent that it meets live transactions.
+async fn collect_often(net: Net) {
+    while net.now() < LENGTH {
+        net.sleep(net.between(TICK, 4_000)).await;
+        let safe_point = ms(net.now().saturating_sub(net.between(TICK, TTL)));
+        collect(&as_one_of(&net, &[Sender::OldGo, Sender::Rust]), safe_point).await;
+    }
 }
 
 /// Returns the accounts `a1` to `c4`. The letter determines the region.
@@ -69,6 +102,14 @@ async fn audit(net: &Net) {
     Transaction::begin(net, false, false).await.get(&accounts).await;
 }
 
+async fn rust_audit(net: &Net) {
+    let options = Options { is_pessimistic: false, async_commit: false, one_pc: false, tries: 3 };
+    let mut txn = RustTransaction::begin(net, options);
+    for account in choose_accounts(net) {
+        _ = txn.read(&account).await;
+    }
+}
+
 /// The choices of one transfer. The first account pays the others.
 struct Plan {
     accounts: Vec<Key>,
@@ -78,31 +119,125 @@ struct Plan {
 }
 
 async fn transfer(net: &Net) {
-    let (mut accounts, is_pessimistic) = (choose_accounts(net), net.chance(35));
+    let mut accounts = choose_accounts(net);
+    let is_pessimistic = net.sender != Sender::Own && net.chance(35);
     let spare = if net.chance(70) { accounts.pop() } else { None };
     let shared = spare.filter(|_| is_pessimistic && net.chance(40));
     // The Go client commits shared locks in two phases.
     let may = |percent| shared.is_none() && net.chance(percent);
     let mut txn = Transaction::begin(net, may(70), may(50)).await;
     let start = txn.start;
+    open(net, start, is_pessimistic, &accounts).await;
+    if prepare(net, &mut txn, &Plan { accounts, is_pessimistic, shared }).await.is_some() {
+        commit_or_die(net, start, is_pessimistic, txn.commit()).await;
+    }
+}
+
+async fn rust_transfer(net: &Net) {
+    let (mut accounts, is_pessimistic) = (choose_accounts(net), net.chance(60));
+    if net.chance(70) {
+        accounts.pop();
+    }
+    let (async_commit, one_pc, tries) = (net.chance(30), net.chance(30), net.between(1, 4));
+    let mut txn =
+        RustTransaction::begin(net, Options { is_pessimistic, async_commit, one_pc, tries });
+    open(net, txn.start, is_pessimistic, &accounts).await;
+    let prepared = async {
+        let mut values = Vec::new();
+        for account in &accounts {
+            values.push(txn.read(account).await?);
+        }
+        if is_pessimistic && net.chance(25) {
+            net.sleep(net.between(TTL, 2 * TTL)).await;
+            net.note(txn.start, Event::OutlivedItsLocks);
+        }
+        for (account, value) in payments(net, txn.start, &accounts, values) {
+            txn.put(&account, value).await?;
+        }
+        Ok(())
+    };
+    match prepared.await {
+        Ok(()) => commit_or_die(net, txn.start, is_pessimistic, txn.commit()).await,
+        Err(CallError::Key(why)) => txn.abort(why).await,
+        Err(CallError::GaveUp) => txn.abort("the client has given up".into()).await,
+    }
+}
+
+/// Spends the time between the start of a transfer and its first read.
+async fn open(net: &Net, start: u64, is_pessimistic: bool, accounts: &[Key]) {
+    net.note(start, Event::By(net.sender));
+    if is_pessimistic && net.faults().mixed_clients && net.chance(40) {
+        abandon_primary(net, start, accounts).await;
+    }
     if net.chance(15) {
         net.note(start, Event::OpenForSeconds);
         net.sleep(TTL + TICK).await;
     }
-    if prepare(net, &mut txn, &Plan { accounts, is_pessimistic, shared }).await.is_none() {
-        return;
+}
+
+/// Makes a first locking call that fails, as if its last key were taken. The client releases the
+/// other keys, but gives up on some regions. It chooses a new primary at its next call.
+async fn abandon_primary(net: &Net, start: u64, accounts: &[Key]) {
+    // The abandoned primary may become a secondary.
+    let mut keys = choose_accounts(net);
+    if net.chance(50) {
+        keys.retain(|key| *key != accounts[1]);
+        keys.insert(0, accounts[1].clone());
     }
+    let for_update_ts = net.timestamp();
+    net.state().history.txn(start).asks_for(TTL);
+    for (region, own) in by_region(keys.iter().map(Vec::as_slice)) {
+        let request = PessimisticLockRequest {
+            primary_lock: keys[0].clone().into(),
+            min_commit_ts: if net.sender == Sender::Rust { 0 } else { for_update_ts + 1 },
+            wait_timeout: -1,
+            ..lock(start, for_update_ts, &own)
+        };
+        net.call(region, request).await;
+    }
+    if keys[0] != accounts[0] {
+        net.state().history.txn(start).abandoned_primary = Some(keys[0].clone());
+        net.note(start, Event::ChangedPrimary);
+    }
+    for (region, keys) in by_region(keys) {
+        let keys = keys.into_iter().map(Into::into).collect();
+        let release =
+            PessimisticRollbackRequest { context: None, start_version: start, for_update_ts, keys };
+        if net.chance(50) {
+            net.call(region, release).await;
+        }
+    }
+}
+
+/// Runs a commit, unless the client dies with only its pessimistic locks, or at any point of it.
+async fn commit_or_die(
+    net: &Net,
+    start: u64,
+    is_pessimistic: bool,
+    commit: impl Future<Output = ()>,
+) {
     if !net.chance(net.faults().deaths) {
-        return txn.commit().await;
+        return commit.await;
     }
-    // The client dies with only its pessimistic locks, or at any point of its commit.
     if is_pessimistic && net.chance(50) {
         return net.note(start, Event::Died);
     }
-    if let Either::Right(_) = select(pin!(txn.commit()), net.sleep(net.between(1, 6 * TICK))).await
-    {
+    if let Either::Right(_) = select(pin!(commit), net.sleep(net.between(1, 6 * TICK))).await {
         net.note(start, Event::Died);
     }
+}
+
+/// Returns the new values of accounts that have these `values`. The first pays the others.
+fn payments(net: &Net, start: u64, accounts: &[Key], values: Vec<Value>) -> Vec<(Key, Vec<u8>)> {
+    let amount = net.between(1, 1_000).cast_signed();
+    let total = amount * (accounts.len() as u64 - 1).cast_signed();
+    let mut writes = Vec::new();
+    for (at, (account, value)) in accounts.iter().zip(values).enumerate() {
+        let money = balance(value.as_deref()) + if at == 0 { -total } else { amount };
+        writes.push((account.clone(), money.to_string().into_bytes()));
+        net.state().history.txn(start).based_on.insert(account.clone(), value);
+    }
+    writes
 }
 
 /// Reads or locks the accounts, and buffers the writes. Returns `None` if the client gives up.
@@ -127,11 +262,8 @@ async fn prepare(net: &Net, txn: &mut Transaction, plan: &Plan) -> Option<()> {
         net.note(txn.start, Event::LongPrimary);
         txn.put(key, Vec::new());
     }
-    let amount = net.between(1, 1_000).cast_signed();
-    let total = amount * (plan.accounts.len() as u64 - 1).cast_signed();
-    for (at, (account, value)) in plan.accounts.iter().zip(values).enumerate() {
-        let money = balance(value.as_deref()) + if at == 0 { -total } else { amount };
-        txn.put(account.clone(), money.to_string().into_bytes());
+    for (account, value) in payments(net, txn.start, &plan.accounts, values) {
+        txn.put(account, value);
     }
     if let Some(key) = too_long {
         net.note(txn.start, Event::LongSecondary);
@@ -151,9 +283,14 @@ async fn resolve_all(net: Net) {
         let (start, region) = (net.timestamp(), region_of(&account));
         let request =
             PessimisticLockRequest { wait_timeout: -1, ..lock(start, start, &[&account]) };
-        let response = net.insist(region, request).await;
-        if let Some(KeyError { locked: Some(lock), .. }) = response.errors.first() {
-            resolve(&net, lock, 0).await;
+        let questions = if net.sender == Sender::Rust { MAX_RUST_QUESTIONS } else { 1 };
+        for _ in 0..questions {
+            let response = net.insist(region, request.clone()).await;
+            let Some(KeyError { locked: Some(lock), .. }) = response.errors.first() else { break };
+            match net.sender {
+                Sender::Rust => resolve_region(&net, lock, start).await,
+                _ => _ = resolve(&net, lock, 0).await,
+            }
         }
         let release = PessimisticRollbackRequest {
             start_version: start,

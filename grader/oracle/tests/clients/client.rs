@@ -9,6 +9,8 @@
 //! - It hides the `commit_version` in the answer to a commit. The Go client ignores that field, and
 //!   commits the other keys at its own timestamp even if the primary was committed at another.
 //!
+//! As [`Sender::Own`], the driver adds nothing, and the coordinator resolves locks by itself.
+//!
 //! A client dies when its [`Transaction`] is dropped.
 
 use std::collections::BTreeMap;
@@ -29,7 +31,8 @@ use txn_suite::harness::world::{TTL, ms, mutation, show_error};
 use crate::cluster::{by_region, region_at, region_of};
 use crate::history::{Event, Value};
 use crate::net::{Net, TICK};
-use crate::resolver::{Resolution, resolve};
+use crate::resolver::{Resolution, note_status, resolve};
+use crate::sender::Sender;
 
 /// The longest time for which a request waits for other transactions, in milliseconds.
 const PATIENCE: u64 = 8_000;
@@ -222,7 +225,16 @@ impl Transaction {
 
 async fn send(net: &Net, request: Request, additions: &Additions) -> Option<Response> {
     let region = request.context().region_id;
+    let is_own = net.sender == Sender::Own;
     Some(match request {
+        Request::BatchGet(request) if is_own => {
+            Response::BatchGet(net.call(region, request).await?)
+        }
+        Request::Prewrite(request) if is_own => {
+            net.state().history.txn(request.start_version).asks_for(request.lock_ttl);
+            Response::Prewrite(net.call(region, request).await?)
+        }
+        Request::Commit(request) if is_own => Response::Commit(net.call(region, request).await?),
         Request::BatchGet(request) => Response::BatchGet(read(net, region, request).await?),
         Request::Prewrite(request) => {
             Response::Prewrite(prewrite(net, region, additions.add_to(request)).await?)
@@ -234,9 +246,12 @@ async fn send(net: &Net, request: Request, additions: &Additions) -> Option<Resp
         Request::BatchRollback(request) => {
             Response::BatchRollback(net.call(region, request).await?)
         }
-        Request::CheckTxnStatus(_) | Request::ResolveLock(_) => {
-            unreachable!("the coordinator never sees a lock")
+        Request::CheckTxnStatus(request) => {
+            let status = net.call(region, request.clone()).await?;
+            note_status(net, &request, &status);
+            Response::CheckTxnStatus(status)
         }
+        Request::ResolveLock(request) => Response::ResolveLock(net.call(region, request).await?),
     })
 }
 
@@ -272,6 +287,12 @@ async fn read(net: &Net, region: u64, mut request: BatchGetRequest) -> Option<Ba
             return Some(response);
         }
         for lock in &locks {
+            // The client would also resolve such a lock in the background. Others do that here.
+            if net.state().remembered_rollbacks.contains(&(net.sender, lock.lock_version)) {
+                net.note(lock.lock_version, Event::PassedAsRolledBack);
+                request.context.get_or_insert_default().resolved_locks.push(lock.lock_version);
+                continue;
+            }
             match resolve(net, lock, request.version).await {
                 Resolution::Alive => net.sleep(net.between(TICK, 500)).await,
                 Resolution::Pushed => {

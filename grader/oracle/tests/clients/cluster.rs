@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use proto::kvrpcpb::{
-    BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse, Context,
+    BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse,
+    CheckTxnStatusRequest, CheckTxnStatusResponse, Context,
 };
 use proto::metapb::Region;
 use sim::executor::Executor;
@@ -25,6 +26,7 @@ use txn_suite::harness::rows::{Row, encode};
 
 use crate::net::{Net, TICK};
 use crate::project4::tricky::{Inner, Tricky};
+use crate::sender::Sender;
 
 /// The first letter of the keys in regions 1, 2 and 3.
 pub(crate) const LETTERS: [u8; 3] = *b"abc";
@@ -79,7 +81,7 @@ impl Cluster {
             let storage = Tricky::new(Inner::Memory(MemStorage::new()));
             let (shared, timer) = (Arc::new(storage.clone()), Arc::new(net.time.clone()));
             let api = TxnApi::new(shared, Latches::new(), concurrency.clone(), timer)
-                .with_elsewhere(Arc::new(net.clone()));
+                .with_elsewhere(Arc::new(net.of(Sender::Store)));
             (region_of(&[*letter]), Store { api, storage, concurrency, syncs_at: None })
         };
         let stores = LETTERS.iter().map(store).collect();
@@ -177,6 +179,11 @@ impl Elsewhere for Net {
             }
             Ok(answers)
         })
+    }
+
+    fn check_txn_status(&self, request: CheckTxnStatusRequest) -> Asking<CheckTxnStatusResponse> {
+        let net = self.clone();
+        Box::pin(async move { Ok(net.insist(region_of(&request.primary_key), request).await) })
     }
 
     fn roll_back(&self, start_version: u64, key: Vec<u8>) -> Asking<()> {

@@ -13,9 +13,10 @@ use txn_suite::harness::rows::{Kind, Row, Write};
 use txn_suite::harness::world::ms;
 
 use crate::rpc::key;
+use crate::sender::Sender;
 
 /// The number of calls that a failure shows from the beginning, and from the end.
-const SHOWN: usize = 12;
+const SHOWN: usize = 20;
 
 /// The value of a key, if it has one.
 pub(crate) type Value = Option<Vec<u8>>;
@@ -61,6 +62,28 @@ pub(crate) enum Event {
     RolledBackByOthers,
     /// Another client has sent a PessimisticRollback without keys.
     ReleasedWithoutKeys,
+    /// It belongs to this kind of client.
+    By(Sender),
+    /// It has locked a key again in order to write it.
+    LockedAgain,
+    /// Its client has paused for longer than its pessimistic locks live.
+    OutlivedItsLocks,
+    /// Its client has rolled back after a commit that may have succeeded.
+    RollbackAfterUnknownOutcome,
+    /// A store has refused its client's rollback.
+    RollbackRefused,
+    /// It has left locks that name an abandoned primary, and has continued.
+    ChangedPrimary,
+    /// Another client has asked at its abandoned primary.
+    AskedAtAbandonedPrimary,
+    /// A client of this kind has asked about it without `verify_is_primary`.
+    AskedWithoutVerifying(Sender),
+    /// The Rust client has resolved its locks in a whole region.
+    RegionResolvedByRust,
+    /// A Go reader has passed its lock, because it remembers a rollback.
+    PassedAsRolledBack,
+    CollectedByGo,
+    CollectedByRust,
 }
 
 /// The record of one transaction.
@@ -68,6 +91,9 @@ pub(crate) enum Event {
 pub(crate) struct Txn {
     /// The new values. `None` means that the key is only locked.
     pub writes: BTreeMap<Key, Value>,
+    /// The values from which it has computed the new ones.
+    pub based_on: BTreeMap<Key, Value>,
+    pub abandoned_primary: Option<Key>,
     /// The outcome that its client has reported, if any.
     pub outcome: Option<Outcome>,
     pub events: BTreeSet<Event>,
@@ -94,6 +120,8 @@ pub(crate) struct History {
     pub calls: Vec<(u64, String)>,
     txns: BTreeMap<u64, Txn>,
     reads: Vec<(u64, Key, Value)>,
+    /// The timestamp up to which a collector may end live transactions.
+    safe_point: u64,
     broken: Option<Broken>,
 }
 
@@ -104,6 +132,10 @@ impl History {
 
     pub fn read(&mut self, at: u64, key: &Key, value: Value) {
         self.reads.push((at, key.clone(), value));
+    }
+
+    pub fn raise_safe_point(&mut self, safe_point: u64) {
+        self.safe_point = self.safe_point.max(safe_point);
     }
 
     /// Returns the number of transactions that went through all of these events.
@@ -134,9 +166,12 @@ impl History {
 
     /// Checks that a store may call the transaction `start` rolled back at the time `now`.
     pub fn check_rollback(&mut self, start: u64, now: u64, action: Action) {
+        let is_collected = start <= self.safe_point;
         let txn = self.txn(start);
         let expires = start / ms(1) + txn.ttl.unwrap_or_default();
-        if now <= expires && !matches!(txn.outcome, Some(Outcome::Aborted(_))) {
+        let has_given_up = matches!(txn.outcome, Some(Outcome::Aborted(_)))
+            || txn.events.contains(&Event::RollbackAfterUnknownOutcome);
+        if now <= expires && !has_given_up && !is_collected {
             let failure = Failure::broke(
                 "a live transaction was rolled back by another client",
                 format!(
@@ -175,6 +210,7 @@ impl History {
             .txns
             .iter()
             .try_for_each(|(start, txn)| check_atomic(*start, txn, &commits))
+            .and_then(|()| check_updates(&self.txns, &commits))
             .and_then(|()| check_sums(&commits))
             .and_then(|()| self.reads.iter().try_for_each(|read| check_read(read, &commits)));
         if let Err((txn, failure)) = checked {
@@ -226,6 +262,25 @@ fn check_atomic(start: u64, txn: &Txn, commits: &[Commit]) -> Result<(), Broken>
     let rows = txn_suite::harness::rows::show_rows(&own.iter().map(row).collect::<Vec<_>>());
     let fact = format!("transaction {start} {writes}; its client reported {told}");
     Err((start, Failure::broke(what, fact, format!("the stores have committed {rows}"))))
+}
+
+/// Checks that each commit replaces the value that its transaction has read.
+fn check_updates(txns: &BTreeMap<u64, Txn>, commits: &[Commit]) -> Result<(), Broken> {
+    let mut values = BTreeMap::new();
+    for (account, at, write) in commits.iter().filter(|(.., write)| write.kind == Kind::Put) {
+        let replaced = values.insert(*account, write.value.as_deref()).flatten();
+        let read = txns[&write.start].based_on.get(*account).and_then(Option::as_deref);
+        if read != replaced {
+            let (start, account) = (write.start, key(account));
+            let failure = Failure::broke(
+                "an update is lost",
+                format!("transaction {start} has read {} in {account}", balance(read)),
+                format!("its commit at {at} replaces {}, which it has not seen", balance(replaced)),
+            );
+            return Err((start, failure));
+        }
+    }
+    Ok(())
 }
 
 /// Checks that the sum of all accounts is 0 after each commit timestamp.

@@ -1,13 +1,17 @@
-//! Runs the transactional handlers against clients that behave like TiKV's Go client.
+//! Runs the transactional handlers against clients that behave like TiKV's, and against our own.
 //!
 //! The coordinator of stage 4D uses only a part of the protocol. These tests add the rest around
 //! it: `max_commit_ts`, pessimistic and shared locks, and the Go client's way to resolve locks. Its
 //! clients move money between accounts in three regions, while answers are lost for seconds,
-//! single regions refuse, and clients die with their locks. Every run must keep these rules:
+//! single regions refuse, and clients die with their locks. In one storm, two versions of the Go
+//! client, the Rust client, our own and two collectors share the accounts, and some transactions
+//! change their primary. Every run must keep these rules:
 //!
 //! - No key stays locked beyond the time to live of its lock.
-//! - A live transaction is not rolled back by others before one of its locks has expired.
+//! - A live transaction is not rolled back by others before one of its locks has expired, unless
+//!   a collector ends it.
 //! - A transaction commits all its keys at one timestamp, or none, as its client was told.
+//! - No update is lost: a commit replaces the values that its transaction has read.
 //! - The accounts have the same sum at every timestamp, and every read has seen its snapshot.
 //!
 //! A test also fails if its seeds never reach the situations that it names.
@@ -16,26 +20,31 @@
 //! |---|---|
 //! | `bank` | the workload, and one run from start to end |
 //! | `client` | the coordinator's driver, which adds the Go client's fields and pessimistic locks |
-//! | `resolver` | what a client does about another transaction's lock |
+//! | `resolver` | what the Go client does about another transaction's lock |
+//! | `rust_client`, `collector` | the Rust client; the garbage collection of Go 2.0.7 and Rust |
+//! | `sender` | the kinds of clients, and the handlers that a server runs for each |
 //! | `cluster`, `net` | the stores; the network, the clock and the timestamp oracle |
 //! | `history`, `rpc` | the record of a run and its rules; the text form of calls |
 //! | `stories` | scripted calls without randomness, for the workarounds of the servers |
 //!
 //! These tests check given code, so they are not graded. `SIM_SEEDS=1000` runs more seeds, and
-//! `SIM_SEED=7` runs one.
+//! `SIM_SEED=7` runs one. Both together run 1,000 seeds from seed 7 on, so processes can share a run.
 //!
 //! # Left out
 //!
-//! Raft, splits, disk faults and garbage collection: the worlds of stage 4D have them. The clients
-//! send no heartbeats and no scans, and never change their primary.
+//! Raft, splits, disk faults and the removal of old versions: the worlds of stage 4D have them. The
+//! clients send no heartbeats, scans, inserts or deletions. None behaves like Python's or Java's.
 
 mod bank;
 mod client;
 mod cluster;
+mod collector;
 mod history;
 mod net;
 mod resolver;
 mod rpc;
+mod rust_client;
+mod sender;
 mod stories;
 
 #[allow(dead_code, reason = "these tests use the parts of the graded store, not the whole")]
@@ -49,11 +58,14 @@ mod project4 {
 
 use history::Event::{self, *};
 use net::Faults;
+use sender::Sender::{Go, OldGo, Own, Rust};
 
 /// The number of seeds that `cargo test` runs of each test.
 const SEEDS: u64 = 30;
 
-const ALL_FAULTS: Faults = Faults { losses: 5, deaths: 10, refusals: true };
+const ALL_FAULTS: Faults = Faults { losses: 5, deaths: 10, refusals: true, mixed_clients: false };
+
+const MIXED: Faults = Faults { mixed_clients: true, ..ALL_FAULTS };
 
 /// Runs the seeds. Each situation is a list of events that one transaction must have gone through.
 fn check(faults: Faults, situations: &[&[Event]]) {
@@ -61,25 +73,37 @@ fn check(faults: Faults, situations: &[&[Event]]) {
         let text = std::env::var(name).ok()?;
         Some(text.parse::<u64>().unwrap_or_else(|_| panic!("{name} is {text:?}, not a number")))
     };
-    let seeds = number("SIM_SEED").map_or(1..=number("SIM_SEEDS").unwrap_or(SEEDS), |n| n..=n);
+    let first = number("SIM_SEED");
+    let count = number("SIM_SEEDS").unwrap_or(if first.is_some() { 1 } else { SEEDS });
+    let seeds = first.unwrap_or(1)..first.unwrap_or(1) + count;
     let mut counts = vec![0; situations.len()];
-    for seed in seeds.clone() {
-        let history = bank::run(seed, faults);
+    for seed in seeds {
+        let history = std::panic::catch_unwind(|| bank::run(seed, faults))
+            .unwrap_or_else(|_| panic!("the run has panicked\n\n{}", how_to_repeat(seed)));
         if let Some(failure) = history.failure() {
-            panic!("{failure}\n\nseed {seed}; to run it again, set SIM_SEED={seed}");
+            panic!("{failure}\n\n{}", how_to_repeat(seed));
         }
         for (count, events) in counts.iter_mut().zip(situations) {
             *count += history.count(events);
         }
     }
     // A few seeds need not reach every situation.
-    let is_enough = seeds.count() as u64 >= SEEDS;
+    let is_enough = count >= SEEDS;
     for (count, events) in counts.iter().zip(situations) {
         println!("{count} transactions went through {events:?}");
     }
     if let Some(at) = counts.iter().position(|count| *count == 0 && is_enough) {
         panic!("no transaction went through {:?}, so the test misses its aim", situations[at]);
     }
+}
+
+fn how_to_repeat(seed: u64) -> String {
+    // A test's thread has its name.
+    let thread = std::thread::current();
+    let test = thread.name().filter(|name| *name != "main").unwrap_or_default();
+    format!(
+        "seed {seed}; to run it again: SIM_SEED={seed} cargo test -p oracle --test clients {test}"
+    )
 }
 
 #[test]
@@ -137,8 +161,35 @@ fn money_survives_all_faults_together() {
 }
 
 #[test]
+fn mixed_clients_keep_each_others_transactions_whole() {
+    check(
+        MIXED,
+        &[
+            &[By(Go), ChangedPrimary, Committed],
+            &[By(OldGo), ChangedPrimary, Committed],
+            &[By(Rust), ChangedPrimary, Committed],
+            &[By(Own), Committed],
+            &[By(Rust), AsyncLocks, Committed],
+            &[By(Rust), OnePhase, Committed],
+            &[LockedAgain, Committed],
+            &[OutlivedItsLocks, Committed],
+            &[OutlivedItsLocks, ReleasedWithoutKeys],
+            &[RollbackAfterUnknownOutcome, RollbackRefused],
+            &[By(Go), RegionResolvedByRust],
+            &[By(Own), RegionResolvedByRust],
+            &[AskedAtAbandonedPrimary, Committed],
+            &[ChangedPrimary, AskedWithoutVerifying(OldGo)],
+            &[ChangedPrimary, AskedWithoutVerifying(Own)],
+            &[ChangedPrimary, CollectedByGo],
+            &[ChangedPrimary, CollectedByRust],
+            &[PassedAsRolledBack],
+        ],
+    );
+}
+
+#[test]
 fn the_same_seed_gives_the_same_calls() {
-    let calls = |seed| bank::run(seed, ALL_FAULTS).calls;
+    let calls = |seed| bank::run(seed, MIXED).calls;
     let first = calls(1);
     assert!(first == calls(1), "two runs of seed 1 have made different calls");
     assert!(first != calls(2), "seeds 1 and 2 have made the same calls");

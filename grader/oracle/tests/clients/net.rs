@@ -5,24 +5,22 @@
 //! seconds and learns nothing. The store may have executed the request, may never get it, or may
 //! get it after the client's retry. A request is delivered even if its client has died since.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use futures_util::future::BoxFuture;
 use prost::Message;
-use proto::kvrpcpb::CheckTxnStatusRequest;
-use serde_bytes::ByteBuf;
 use sim::failure::Failure;
 use sim::rng::Rng;
 use txn::TxnApi;
-use txn::api::respond;
 use txn::timer::{Sleep, Timer};
-use txn_suite::harness::world::{Responds, ms};
+use txn_suite::harness::world::ms;
 
 use crate::history::{Event, History};
-use crate::project4::subject::call;
 use crate::project4::time::ManualTime;
 use crate::project4::tricky::Tricky;
 use crate::rpc::Rpc;
+use crate::sender::Sender;
 
 /// The step of the clock, in milliseconds. It is coarse, so that many calls race in a store.
 pub(crate) const TICK: u64 = 25;
@@ -36,10 +34,12 @@ pub(crate) struct Faults {
     pub deaths: u32,
     /// Regions refuse for a while, and some transactions have a key that is too long.
     pub refusals: bool,
+    /// All kinds of clients and collectors share the keys. Otherwise, all are the later Go client.
+    pub mixed_clients: bool,
 }
 
 impl Faults {
-    pub const NONE: Faults = Faults { losses: 0, deaths: 0, refusals: false };
+    pub const NONE: Faults = Faults { losses: 0, deaths: 0, refusals: false, mixed_clients: false };
 }
 
 /// A request on its way.
@@ -58,6 +58,8 @@ pub(crate) struct State {
     pub faults: Faults,
     pub in_flight: Vec<Delivery>,
     pub history: History,
+    /// The transactions that each version of the Go client remembers as rolled back.
+    pub remembered_rollbacks: BTreeSet<(Sender, u64)>,
     last_ts: u64,
 }
 
@@ -65,14 +67,29 @@ pub(crate) struct State {
 #[derive(Clone)]
 pub(crate) struct Net {
     pub time: ManualTime,
+    /// The program that calls through this handle.
+    pub sender: Sender,
     state: Arc<Mutex<State>>,
 }
 
 impl Net {
     pub fn new(seed: u64, faults: Faults) -> Self {
         let (rng, history) = (Rng::fork(seed, "clients"), History::default());
-        let state = State { now: 0, rng, faults, in_flight: Vec::new(), history, last_ts: 0 };
-        Net { time: ManualTime::default(), state: Arc::new(Mutex::new(state)) }
+        let state = State {
+            now: 0,
+            rng,
+            faults,
+            in_flight: Vec::new(),
+            history,
+            remembered_rollbacks: BTreeSet::new(),
+            last_ts: 0,
+        };
+        Net { time: ManualTime::default(), sender: Sender::Go, state: Arc::new(Mutex::new(state)) }
+    }
+
+    /// Returns a handle for the calls of another program.
+    pub fn of(&self, sender: Sender) -> Net {
+        Net { sender, ..self.clone() }
     }
 
     pub fn state(&self) -> MutexGuard<'_, State> {
@@ -169,14 +186,14 @@ impl Net {
         request: &Q,
         fate: &str,
     ) -> Option<Q::Response> {
-        let answer = handle(api, Q::METHOD, &request.encode_to_vec()).await;
-        let (txn, asked) = (request.txn(), request.text());
+        let answer = self.sender.handle(api, Q::METHOD, &request.encode_to_vec()).await;
+        let (txns, asked) = (request.txns(), request.text());
         let State { now, history, .. } = &mut *self.state();
         let bytes = match answer {
             Ok(bytes) => bytes,
             Err(status) => {
                 let what = "a call returned a gRPC status, although no disk has failed";
-                history.fail(txn, Failure::broke(what, asked, status.to_string()));
+                history.fail(txns[0], Failure::broke(what, asked, status.to_string()));
                 return None;
             }
         };
@@ -185,17 +202,9 @@ impl Net {
             || Q::answer_text(&response),
             |error| format!("region error: {}", error.message),
         );
-        history.calls.push((txn, format!("{now:>6} ms, region {region}: {asked} -> {told}{fate}")));
+        let sender = self.sender;
+        let text = format!("{now:>6} ms, {sender:?} to region {region}: {asked} -> {told}{fate}");
+        history.calls.extend(txns.into_iter().map(|txn| (txn, text.clone())));
         Some(response)
     }
-}
-
-/// Runs the handler that a server runs for the Go client. Only its status check differs from that
-/// of stage 4C.
-async fn handle(api: &TxnApi<Tricky>, method: &str, request: &[u8]) -> standalone::Result<ByteBuf> {
-    if method != CheckTxnStatusRequest::METHOD {
-        return call(api, method, request).await;
-    }
-    let request = CheckTxnStatusRequest::decode(request).expect("a client has encoded it");
-    Ok(respond(api.check_txn_status_as_tikv(request).await)?.encode_to_vec().into())
 }

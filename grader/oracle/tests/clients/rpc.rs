@@ -9,14 +9,14 @@ use txn_suite::harness::world::{Responds, show_error};
 pub(crate) trait Rpc: Responds<Response: Send + Sync> + 'static {
     fn set_region(&mut self, region: u64);
     fn region_error(response: &Self::Response) -> Option<&errorpb::Error>;
-    /// Returns the start timestamp of the transaction that the request is about.
-    fn txn(&self) -> u64;
+    /// Returns the start timestamps of the transactions that the request is about.
+    fn txns(&self) -> Vec<u64>;
     fn text(&self) -> String;
     fn answer_text(response: &Self::Response) -> String;
 }
 
 macro_rules! rpcs {
-    ($($request:ident.$txn:ident: |$q:ident| $text:expr, |$r:ident| $answer:expr;)+) => {
+    ($($request:ident.$txn:ident $(or $infos:ident)?: |$q:ident| $text:expr, |$r:ident| $answer:expr;)+) => {
         $(impl Rpc for pb::$request {
             fn set_region(&mut self, region: u64) {
                 self.context.get_or_insert_default().region_id = region;
@@ -26,8 +26,11 @@ macro_rules! rpcs {
                 response.region_error.as_ref()
             }
 
-            fn txn(&self) -> u64 {
-                self.$txn
+            fn txns(&self) -> Vec<u64> {
+                $(if !self.$infos.is_empty() {
+                    return self.$infos.iter().map(|info| info.txn).collect();
+                })?
+                vec![self.$txn]
             }
 
             fn text(&self) -> String {
@@ -43,11 +46,22 @@ macro_rules! rpcs {
 }
 
 rpcs! {
+    GetRequest.version:
+        |q| format!("get {}", key(&q.key)),
+        |r| answer(&r.error, &[]);
+    ScanLockRequest.max_version:
+        |q| format!("list the locks up to {}", q.max_version),
+        |r| answer(&r.error, &[("locks:", r.locks.len() as u64)]);
     BatchGetRequest.version:
         |q| format!("get {}", keys(&q.keys)),
         |r| answer(r.pairs.iter().flat_map(|pair| &pair.error).chain(&r.error), &[]);
     PessimisticLockRequest.start_version:
-        |q| format!("{} at {}", mutations(&q.mutations), q.for_update_ts),
+        |q| format!(
+            "{} at {}, primary {}",
+            mutations(&q.mutations),
+            q.for_update_ts,
+            key(&q.primary_lock),
+        ),
         |r| answer(&r.errors, &[]);
     PrewriteRequest.start_version:
         |q| format!(
@@ -86,8 +100,8 @@ rpcs! {
     CheckSecondaryLocksRequest.start_version:
         |q| format!("check the secondaries {}", keys(&q.keys)),
         |r| answer(&r.error, &[("locks:", r.locks.len() as u64), ("committed at", r.commit_ts)]);
-    ResolveLockRequest.start_version:
-        |q| format!("resolve {} at {}", keys(&q.keys), q.commit_version),
+    ResolveLockRequest.start_version or txn_infos:
+        |q| format!("resolve {} at {}", keys(&q.keys), outcomes(q)),
         |r| answer(&r.error, &[]);
 }
 
@@ -104,6 +118,14 @@ fn keys(keys: &[impl AsRef<[u8]>]) -> String {
 fn mutations(mutations: &[Mutation]) -> String {
     let one = |mutation: &Mutation| format!("{:?} {}", mutation.op(), key(&mutation.key));
     mutations.iter().map(one).collect::<Vec<_>>().join(" and ")
+}
+
+fn outcomes(request: &pb::ResolveLockRequest) -> String {
+    if request.txn_infos.is_empty() {
+        return request.commit_version.to_string();
+    }
+    let one = |info: &pb::TxnInfo| format!("{} for {}", info.status, info.txn);
+    request.txn_infos.iter().map(one).collect::<Vec<_>>().join(", ")
 }
 
 /// Lists the numbers that are not zero, each after a comma.
