@@ -2,6 +2,7 @@
 //! end, all locks expire, and one more client resolves each lock that it meets, once.
 //!
 //! With [`Faults::mixed_clients`], each transaction chooses its kind of client, and collectors run.
+//! The last client may then be Rust's, which has to ask several times.
 
 use std::pin::pin;
 

@@ -6,6 +6,7 @@
 //! lock may be a pessimistic one that names an abandoned primary.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use proto::kvrpcpb::{
     CheckTxnStatusRequest, LockInfo, Op, ResolveLockRequest, ScanLockRequest, TxnInfo,
@@ -27,12 +28,12 @@ pub(crate) async fn collect(net: &Net, safe_point: u64) {
         let Some(first) = locks.first() else { continue };
         let mut outcomes = BTreeMap::new();
         for lock in &locks {
-            if !outcomes.contains_key(&lock.lock_version) {
+            if let Entry::Vacant(entry) = outcomes.entry(lock.lock_version) {
                 let Some(outcome) = end(net, lock).await else { return };
-                outcomes.insert(lock.lock_version, outcome);
+                entry.insert(outcome);
             }
         }
-        let info = |(txn, status)| TxnInfo { txn, status, ..Default::default() };
+        let info = |(txn, status)| TxnInfo { txn, status };
         let txn_infos = outcomes.into_iter().map(info).collect();
         let request = ResolveLockRequest { txn_infos, ..Default::default() };
         is_accepted(net, first, &net.insist(region, request).await.error);

@@ -28,7 +28,8 @@
 //! | `stories` | scripted calls without randomness, for the workarounds of the servers |
 //!
 //! These tests check given code, so they are not graded. `SIM_SEEDS=1000` runs more seeds, and
-//! `SIM_SEED=7` runs one. Both together run 1,000 seeds from seed 7 on, so processes can share a run.
+//! `SIM_SEED=7` runs one. Both together run 1,000 seeds from seed 7 on, so that several processes
+//! can share a long run.
 //!
 //! # Left out
 //!
