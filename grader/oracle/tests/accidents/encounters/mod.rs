@@ -30,7 +30,7 @@ use multiraft::scheduler::Config;
 use sim::cluster::faults::{Cut, Fault, Who};
 use sim::cluster::protocol::{Cluster, Micros, NodeId};
 use sim::cluster::setup::{MS, SECOND, Setup};
-use sim::failure::Outcome;
+use sim::failure::{Failure, Outcome};
 use sim::harness::{Run, Test};
 use sim::world::World;
 
@@ -71,6 +71,21 @@ struct Storm<'w, 'a> {
 
 /// Promises and leases hold, snapshots are whole, a majority is enough, and no fault leaves remains.
 fn servers_keep_their_promises_when_faults_meet(run: &mut Run<'_, Cluster>, _: u8) -> Outcome {
+    let again = format!(
+        "\n  again: cargo test -p oracle --test accidents -- grade {} --seeds {}",
+        tests::<3>()[0].name,
+        run.seed
+    );
+    let mut outcome = storm(run);
+    if let Err(Failure::Broke { facts: [_, text], .. } | Failure::Panicked { message: text, .. }) =
+        &mut outcome
+    {
+        text.push_str(&again);
+    }
+    outcome
+}
+
+fn storm(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut storm = Storm::start(run)?;
     for _ in 0..ROUNDS {
         storm.round()?;
