@@ -172,7 +172,7 @@ impl Server {
                     format!("n{leader} leads region {region} in term {latest}"),
                     format!("n{} then serves a new read in term {term}", store.id()),
                 );
-                board(|board| drop(board.failure.get_or_insert(failure)));
+                board(|board| _ = board.failure.get_or_insert(failure));
             }
             answer.is_none()
         });
