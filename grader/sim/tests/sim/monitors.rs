@@ -281,7 +281,8 @@ pub fn a_split_that_is_applied_together_with_a_removal_leaves_no_gap() {
         region,
         epoch: (1, version),
         range: Some((start.as_bytes().to_vec().into(), end.as_bytes().to_vec().into())),
-        ..follower(1, 2, &[1], 1)
+        // Each split is an entry of the log.
+        ..follower(1, 2, &[1, 1][..usize::try_from(version).unwrap()], version)
     };
     for (start, has_gap) in [("k", false), ("l", true)] {
         let mut watch = Watch::default();
@@ -290,7 +291,9 @@ pub fn a_split_that_is_applied_together_with_a_removal_leaves_no_gap() {
         let look = watch.monitors.whole();
         watch.monitors.observe(1, watch.time, &look, &shown, &mut watch.coverage).unwrap();
         let on_another_node = RegionView { peer: 2, ..part(1, 2, start, "m") };
-        assert_eq!(watch.try_see(vec![on_another_node]).is_err(), has_gap);
+        let failure = watch.try_see(vec![on_another_node]).err();
+        assert_eq!(failure.is_some(), has_gap, "{failure:?}");
+        assert!(failure.is_none_or(|failure| failure.contains("gap")));
     }
 }
 
