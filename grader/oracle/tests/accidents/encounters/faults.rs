@@ -48,20 +48,27 @@ impl Storm<'_, '_> {
         }
     }
 
+    fn regions(&self) -> Vec<RegionInfo> {
+        let scheduler = self.scheduler.borrow();
+        scheduler.cluster.regions().iter().filter(|info| !info.is_tail()).cloned().collect()
+    }
+
+    /// Returns the stores to which a peer of the region can move. A move to a dead store would hold up
+    /// the region's other changes for long.
+    fn free_stores(&self, info: &RegionInfo) -> Vec<NodeId> {
+        let is_free = |&store: &NodeId| info.peer_on(store).is_none() && self.world.is_up(store);
+        STORES.into_iter().filter(is_free).collect()
+    }
+
     /// Gives a command of an administrator. The scheduler refuses many of them.
     pub(super) fn administer(&mut self) {
-        let regions: Vec<RegionInfo> = {
-            let scheduler = self.scheduler.borrow();
-            scheduler.cluster.regions().iter().filter(|info| !info.is_tail()).cloned().collect()
-        };
+        let regions = self.regions();
         if regions.is_empty() {
             return;
         }
         let info = self.world.rng().pick(&regions).clone();
         let member = self.world.rng().pick(&info.region.peers).store_id;
-        // A move to a dead store would hold up the region's other changes for long.
-        let is_free = |&store: &NodeId| info.peer_on(store).is_none() && self.world.is_up(store);
-        let others: Vec<NodeId> = STORES.into_iter().filter(is_free).collect();
+        let others = self.free_stores(&info);
         let change = match self.world.rng().below(20) {
             0 => return self.split(),
             1..4 => Change::Transfer { to: member },
@@ -70,6 +77,24 @@ impl Storm<'_, '_> {
             _ => Change::Move { from: member, to: *self.world.rng().pick(&others) },
         };
         self.scheduler.borrow_mut().commands.push(Command::Change { region: info.id(), change });
+    }
+
+    /// Moves each region's oldest peer to the next free store, in a ring. After a few such moves, a
+    /// region has none of its former members. Random moves would soon return to one of them.
+    pub(super) fn move_oldest_peers(&mut self) {
+        for info in self.regions() {
+            let peers = || info.region.peers.iter();
+            let oldest = peers().min_by_key(|peer| peer.id).expect("a region has peers");
+            let newest = peers().max_by_key(|peer| peer.id).expect("a region has peers");
+            let free = self.free_stores(&info);
+            let next = free.iter().find(|&&store| store > newest.store_id).or(free.first());
+            let Some(&to) = next else { continue };
+            let change = Change::Move { from: oldest.store_id, to };
+            self.scheduler
+                .borrow_mut()
+                .commands
+                .push(Command::Change { region: info.id(), change });
+        }
     }
 
     /// Begins one fault of any kind.

@@ -3,8 +3,9 @@
 //!
 //! It has several rounds. In each, an administrator moves peers while faults come at random, and at
 //! the moments that the stores report. Then all faults end but one: a store stays down, often one
-//! that has just led or has just been sending. The other stores must serve writes by themselves. At
-//! the end all faults are over, and nothing of them may stay.
+//! that has just led or has just been sending. The other stores must serve writes by themselves.
+//! Sometimes the last dead store also misses a rolling replacement of peers. At the end all faults are
+//! over, and nothing of them may stay.
 //!
 //! | file | job |
 //! |---|---|
@@ -46,6 +47,9 @@ pub fn tests<const PROJECT: u8>() -> Vec<Test<Cluster>> {
 const STORES: [NodeId; 7] = [1, 2, 3, 4, 5, 6, 7];
 
 const ROUNDS: usize = 6;
+
+/// The longest rolling replacement. A move takes a few seconds.
+const MAX_REPLACING_SECONDS: usize = 20;
 
 /// The longest time between two steps of the storm.
 const STEP_INTERVAL: Micros = 50 * MS;
@@ -89,6 +93,9 @@ fn storm(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut storm = Storm::start(run)?;
     for _ in 0..ROUNDS {
         storm.round()?;
+    }
+    if storm.world.rng().chance(30) {
+        storm.replace_peers()?;
     }
     board(|board| board.write_percent = 0);
     storm.revive()?;
@@ -183,6 +190,17 @@ impl<'w, 'a> Storm<'w, 'a> {
             }
         }
         Ok(None)
+    }
+
+    /// Replaces peers for a while. Under faults, a region would seldom get through several moves.
+    fn replace_peers(&mut self) -> Outcome {
+        board(|board| board.write_percent = 5);
+        for _ in 0..self.world.rng().below(MAX_REPLACING_SECONDS) {
+            self.move_oldest_peers();
+            self.wait(SECOND, |_| false)?;
+        }
+        self.scheduler.borrow_mut().commands.clear();
+        Ok(())
     }
 
     fn some_leader(&mut self) -> NodeId {
