@@ -39,6 +39,7 @@ pub(super) struct Transfers {
 }
 
 /// A peer with its apply state machine, and the store's own state about it.
+#[expect(clippy::struct_excessive_bools, reason = "each belongs to another job of the store")]
 pub(super) struct Replica<N: MembershipNode> {
     pub peer: Peer<N>,
     pub apply: Apply<RegionAdmin>,

@@ -98,7 +98,9 @@ fn leader(given_now: Option<u64>, count: u64) -> Node {
     ticks(&mut node, ELECTION_TICKS);
     node.campaign().unwrap();
     answer(&mut node);
-    given_now.into_iter().for_each(|now| node.set_now(now));
+    if let Some(now) = given_now {
+        node.set_now(now);
+    }
     for _ in 0..count {
         node.tick().unwrap();
         answer(&mut node);

@@ -315,7 +315,8 @@ impl Net {
         let mut terms = Vec::new();
         for id in self.running() {
             let status = self.store(id).peer(region).map(raftkv::peer::Peer::status);
-            terms.extend(status.filter(|it| it.is_leader()).map(|it| (it.term, id)));
+            terms
+                .extend(status.filter(raftkv::node::NodeStatus::is_leader).map(|it| (it.term, id)));
         }
         terms.into_iter().max().map(|(_, id)| id)
     }

@@ -122,7 +122,9 @@ impl Follower {
                 };
             }
             match &mut self.store {
-                Store::OfOneRegion(store) => round!(store, |it| it.into_action(), region_done),
+                Store::OfOneRegion(store) => {
+                    round!(store, raftkv::store::Effect::into_action, region_done)
+                }
                 Store::OfManyRegions(store) => round!(store, |it| it.into_action(drop), job_done),
             }
             if !has_worked {

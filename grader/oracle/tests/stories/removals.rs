@@ -59,7 +59,9 @@ fn the_tombstones_entry_survives_a_crash_at_each_step_of_the_removal() {
     for unfinished in [Some(Worker::Kv), Some(Worker::Region), None] {
         let mut net = Net::new(4, 4);
         net.ticks(4);
-        unfinished.into_iter().for_each(|worker| net.stall(3, worker));
+        if let Some(worker) = unfinished {
+            net.stall(3, worker);
+        }
         remove_in_secret(&mut net);
         net.kill(1);
         net.restart(3);

@@ -41,7 +41,7 @@ impl Storm<'_, '_> {
     }
 
     fn split(&mut self) {
-        let letter = *self.world.rng().pick(&Vec::from_iter(LETTERS));
+        let letter = *self.world.rng().pick(&LETTERS.collect::<Vec<_>>());
         let mut scheduler = self.scheduler.borrow_mut();
         if scheduler.cluster.regions().len() < MAX_REGIONS {
             scheduler.commands.push(Command::Split(encode(&[letter])));

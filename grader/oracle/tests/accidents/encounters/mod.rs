@@ -204,7 +204,8 @@ impl<'w, 'a> Storm<'w, 'a> {
     }
 
     fn some_leader(&mut self) -> NodeId {
-        let leaders = board(|board| Vec::from_iter(board.leaderships.values().map(|it| it.1)));
+        let leaders: Vec<NodeId> =
+            board(|board| board.leaderships.values().map(|it| it.1).collect());
         if self.world.rng().chance(70) {
             *self.world.rng().pick(&leaders)
         } else {

@@ -124,7 +124,8 @@ impl Server {
 
     fn has_staged_parts(&self) -> Result<bool> {
         let view = self.kv.snapshot()?;
-        for region in board(|board| Vec::from_iter(board.configurations.keys().copied())) {
+        let regions: Vec<u64> = board(|board| board.configurations.keys().copied().collect());
+        for region in regions {
             if view
                 .cursor(CF_DEFAULT, keys::snapshot_parts(region), Direction::Forward)?
                 .advance()?
@@ -202,7 +203,8 @@ impl Server {
         let store = self.store.id();
         board(|board| {
             let is_gone = |region: &u64| self.store.peer(*region).is_none();
-            for region in Vec::from_iter(self.seen.keys().copied().filter(is_gone)) {
+            let gone: Vec<u64> = self.seen.keys().copied().filter(is_gone).collect();
+            for region in gone {
                 self.seen.remove(&region);
                 board.moments.push(Moment::Change { store });
                 // This peer may be the only one that has applied its removal.

@@ -170,7 +170,8 @@ fn one_failed_read_is_final() {
 
 #[test]
 fn a_failed_change_of_the_length_or_the_header_is_final() {
-    let calls: [fn(&CheckedFile<RecordingDisk>) -> io::Result<()>; 2] = [
+    type Call = fn(&CheckedFile<RecordingDisk>) -> io::Result<()>;
+    let calls: [Call; 2] = [
         |file| file.set_len(8192),
         |file| file.write(0, &[0; 320]).and_then(|()| file.sync_data()),
     ];
