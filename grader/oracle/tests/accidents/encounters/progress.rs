@@ -18,23 +18,45 @@ const WRITE_TIMEOUT: Micros = 45 * SECOND;
 /// The time in which a sleeping peer learns of its removal, and abandoned parts are removed.
 const CLEAN_UP_TIMEOUT: Micros = 200 * SECOND;
 
-/// Returns true if the stores without `dead` must be enough for the region.
-///
-/// A store that has skipped a split by a snapshot has no copy of the other half. So a region is
-/// excused if no running store has its data.
-fn must_serve(world: &World<'_, '_>, region: u64, dead: NodeId) -> bool {
+/// Returns the initialized peers of a region on the running stores.
+fn copies<'w>(world: &'w World<'_, '_>, region: u64) -> Vec<&'w RegionView> {
     let views = world.monitors().views().map(|(_, view)| view);
-    let copies: Vec<_> =
-        views.filter(|view| view.region == region && view.range.is_some()).collect();
-    let has_keys = |view: &&RegionView| {
-        view.range.as_ref().is_some_and(|(start, end)| !letters_in(start, end).is_empty())
-    };
-    let Some(oldest) = copies.iter().map(|view| view.epoch.0).min() else { return false };
-    let has_majority = |voters: &BTreeSet<NodeId>| voters.len() > 2 || !voters.contains(&dead);
-    copies.iter().all(has_keys)
-        && board(|board| {
-            board.configurations[&region].range(oldest..).all(|(_, it)| has_majority(it))
-        })
+    views.filter(|view| view.region == region && view.range.is_some()).collect()
+}
+
+/// Returns true if each configuration that a running copy uses, and each later one, has a majority
+/// without `dead`.
+///
+/// A store that has skipped a split by a snapshot has no copy of the other half. So a region has no
+/// majority if no running store has its data.
+fn has_majority(world: &World<'_, '_>, region: u64, dead: NodeId) -> bool {
+    let oldest = copies(world, region).iter().map(|view| view.epoch.0).min();
+    let Some(oldest) = oldest else { return false };
+    let is_enough = |voters: &BTreeSet<NodeId>| voters.len() > 2 || !voters.contains(&dead);
+    board(|board| board.configurations[&region].range(oldest..).all(|(_, it)| is_enough(it)))
+}
+
+fn letters_of(view: &RegionView) -> Vec<u8> {
+    view.range.as_ref().map_or_else(Vec::new, |(start, end)| letters_in(start, end))
+}
+
+/// Returns true if a voter's store cannot take this copy's range, because its peer of the parent
+/// region has not applied the split, and has no majority from which to learn of it.
+fn waits_for_its_parent(world: &World<'_, '_>, copy: &RegionView, dead: NodeId) -> bool {
+    let letters = letters_of(copy);
+    world.monitors().views().any(|(store, parent)| {
+        parent.region != copy.region
+            && parent.epoch.1 < copy.epoch.1
+            && copy.voters.iter().any(|voter| voter.store == store)
+            && letters_of(parent).iter().any(|letter| letters.contains(letter))
+            && !has_majority(world, parent.region, dead)
+    })
+}
+
+/// Returns true if the stores without `dead` must be enough for the region.
+fn must_serve(world: &World<'_, '_>, region: u64, dead: NodeId) -> bool {
+    let is_excused = |copy| letters_of(copy).is_empty() || waits_for_its_parent(world, copy, dead);
+    has_majority(world, region, dead) && !copies(world, region).into_iter().any(is_excused)
 }
 
 /// Returns a peer that its region's leader does not list, with its store.
