@@ -139,9 +139,13 @@ async fn rust_transfer(net: &Net) {
     if net.chance(70) {
         accounts.pop();
     }
-    let (async_commit, one_pc, tries) = (net.chance(30), net.chance(30), net.between(1, 4));
-    let mut txn =
-        RustTransaction::begin(net, Options { is_pessimistic, async_commit, one_pc, tries });
+    let options = Options {
+        is_pessimistic,
+        async_commit: net.chance(30),
+        one_pc: net.chance(30),
+        tries: net.between(1, 4),
+    };
+    let mut txn = RustTransaction::begin(net, options);
     open(net, txn.start, is_pessimistic, &accounts).await;
     let prepared = async {
         let mut values = Vec::new();

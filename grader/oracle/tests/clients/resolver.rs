@@ -100,7 +100,9 @@ pub(crate) fn note_status(
     question: &CheckTxnStatusRequest,
     status: &CheckTxnStatusResponse,
 ) {
-    let (start, now, state) = (question.lock_ts, net.now(), &mut *net.state());
+    let start = question.lock_ts;
+    let now = net.now();
+    let state = &mut *net.state();
     let txn = state.history.txn(start);
     if !question.verify_is_primary {
         txn.events.insert(Event::AskedWithoutVerifying(net.sender));

@@ -64,8 +64,14 @@ pub(crate) struct RustTransaction {
 
 impl RustTransaction {
     pub fn begin(net: &Net, options: Options) -> Self {
-        let (net, start, keys, writes) = (net.clone(), net.timestamp(), vec![], BTreeMap::new());
-        RustTransaction { net, options, for_update_ts: 0, keys, writes, start }
+        RustTransaction {
+            net: net.clone(),
+            options,
+            for_update_ts: 0,
+            keys: Vec::new(),
+            writes: BTreeMap::new(),
+            start: net.timestamp(),
+        }
     }
 
     /// Reads a key in order to change it. A pessimistic transaction locks it.
