@@ -85,8 +85,9 @@ const NEWER_VALUES: &[(&str, &str)] = &[("Op", "SharedLock"), ("Op", "SharedPess
 /// `clients/wire/foreign.rs` compares them with bytes from the original libraries.
 pub const FOREIGN: &[&str] = &["etcdserverpb", "grpc.health.v1", "mvccpb"];
 
-/// The package and the fields that only our servers exchange. No client sends or reads them.
+/// The package, messages and fields that only our servers exchange. No client sends or reads them.
 const OWN_PACKAGE: &str = "schedulerpb";
+const OWN_MESSAGES: &[&str] = &["CommittedEntry"];
 const OWN_FIELDS: &[(&str, &str)] = &[
     ("SplitRequest", "is_raw"),
     ("StoreStats", "unsplittable_region"),
@@ -95,6 +96,9 @@ const OWN_FIELDS: &[(&str, &str)] = &[
     ("StoreStats", "is_short_of_space"),
     ("StoreStats", "reserve"),
     ("StoreStats", "is_overloaded"),
+    ("RaftMessage", "committed_entry"),
+    ("RegionHeartbeatRequest", "asking_peer"),
+    ("RegionHeartbeatResponse", "known_region"),
 ];
 
 /// Our file with the calls for garbage collection that the official Rust client does not know yet.
@@ -144,6 +148,7 @@ fn without(files: &[&str], fields: &[(&str, &str)]) -> FileDescriptorSet {
             service.method.retain(|method| !is_gone(method.input_type()));
         }
         file.service.retain(|service| !service.method.is_empty());
+        file.message_type.retain(|message| !OWN_MESSAGES.contains(&message.name()));
         for message in &mut file.message_type {
             let name = message.name().to_owned();
             message.field.retain(|field| !fields.contains(&(name.as_str(), field.name())));
