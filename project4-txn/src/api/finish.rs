@@ -29,8 +29,8 @@ use crate::timer::before;
 /// to two seconds.
 const OTHER_REGIONS_TIMEOUT_MS: u64 = 1_000;
 
-/// The maximum number of secondaries in one step. Their regions are asked at the same time, and each
-/// then stays awake for seconds. Larger steps wake more regions than a slow store can serve.
+/// The maximum number of secondaries in one step. Their regions are asked at the same time. If one
+/// of them does not answer, the next attempt asks all of them again.
 const MAX_STEP_KEYS: usize = 16;
 
 /// The longest wait for a step of a transaction that needs several, in milliseconds. No client waits

@@ -147,6 +147,7 @@ impl Driver {
         let receivers = self.executor.tick()?;
         let sending = receivers.len();
         self.store.tick_clock(now);
+        self.pace.tick_clock(now, work_time());
         if self.pace.is_due(now) {
             self.tick_regions(receivers, now)?;
         }

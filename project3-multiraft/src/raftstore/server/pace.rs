@@ -10,6 +10,10 @@
 //!
 //! A wait for a core is not work. If it counted, a wait of 25 ms would stop a store's heartbeats for
 //! longer than the election timeout of the others, and a busy laptop would keep losing its leaders.
+//!
+//! But a store cannot handle its messages during a wait, and with a tenth of a core, it waits most of
+//! the time. Its clock then misses ticks. So such a gap counts only in part as time between two ticks
+//! of the regions. That part is still enough for a store with few awake regions.
 
 use std::time::Duration;
 
@@ -27,6 +31,12 @@ const ASLEEP_TICK_GAP_FACTOR: u64 = 8;
 /// The same if all regions are awake. Their messages cost several times as much as the tick, and
 /// other stores may share the core. The number comes from trials with three stores on one core.
 const AWAKE_TICK_GAP_FACTOR: u64 = 32;
+
+/// The clock has missed a tick if two of its ticks are further apart than this.
+const MAX_CLOCK_GAP: Micros = TICK + TICK / 2;
+
+/// Such a gap counts only as much as the store has worked in it, but at least this much.
+const MIN_COUNTED_GAP: Micros = TICK / 5;
 
 /// A tick is slow if its awake regions delay the next one for longer than this.
 const MAX_USUAL_DELAY: Micros = 2 * TICK;
@@ -78,6 +88,10 @@ pub(super) struct Pace {
     /// The durations of the last ticks, the newest first.
     recent: [Micros; RECENT_TICKS],
     next_tick: Micros,
+    /// The time and the [`work_time`] at the last tick of the clock.
+    last_clock_tick: Option<(Micros, Duration)>,
+    /// The time that the regions have waited for their next tick while the store had no core.
+    starved_delay: Micros,
     /// The first tick of the current series of slow ticks.
     slow_since: Option<Micros>,
     is_overloaded: bool,
@@ -85,6 +99,22 @@ pub(super) struct Pace {
 }
 
 impl Pace {
+    /// Notes a tick of the clock, with the [`work_time`] at that moment.
+    pub(super) fn tick_clock(&mut self, now: Micros, worked: Duration) {
+        let (before, worked_before) = self.last_clock_tick.unwrap_or((now, worked));
+        self.last_clock_tick = Some((now, worked));
+        let gap = now.saturating_sub(before);
+        if gap <= MAX_CLOCK_GAP {
+            return;
+        }
+        let work = worked.saturating_sub(worked_before).as_micros().try_into().unwrap_or(gap);
+        let lost = gap.saturating_sub(work.max(MIN_COUNTED_GAP));
+        self.next_tick += lost;
+        if !self.is_due(now) {
+            self.starved_delay += lost;
+        }
+    }
+
     pub(super) fn is_due(&self, now: Micros) -> bool {
         now >= self.next_tick
     }
@@ -110,7 +140,8 @@ impl Pace {
         let delay = awake_delay + ASLEEP_TICK_GAP_FACTOR * cost.saturating_sub(awake_cost);
         self.next_tick = began + delay;
 
-        let is_slow = awake_delay > MAX_USUAL_DELAY || cost > MAX_USUAL_COST;
+        let starved_delay = std::mem::take(&mut self.starved_delay);
+        let is_slow = awake_delay + starved_delay > MAX_USUAL_DELAY || cost > MAX_USUAL_COST;
         self.slow_since = is_slow.then(|| self.slow_since.unwrap_or(began));
         self.is_overloaded = self.slow_since.is_some_and(|since| began - since >= OVERLOAD_DELAY);
         if self.is_overloaded && began >= self.next_warning {
@@ -118,7 +149,7 @@ impl Pace {
             tracing::warn!(
                 regions,
                 awake,
-                tick_ms = delay / 1_000,
+                tick_ms = (delay + starved_delay) / 1_000,
                 "this store is overloaded, so its elections are slow: {WAY_OUT_OF_OVERLOAD}"
             );
         }
@@ -144,6 +175,68 @@ mod tests {
             }
         }
         count
+    }
+
+    /// A store whose regions are all awake. Each of their ticks takes `took`.
+    #[derive(Default)]
+    struct AwakeStore {
+        pace: Pace,
+        took: Micros,
+        now: Micros,
+        worked: Duration,
+    }
+
+    impl AwakeStore {
+        /// Runs a hundred ticks of the clock, each after a `gap` with this much `work`. Returns the
+        /// number of the regions' ticks.
+        fn run(&mut self, gap: Micros, work: Micros) -> usize {
+            (0..100).filter(|_| self.tick(gap, work)).count()
+        }
+
+        fn tick(&mut self, gap: Micros, work: Micros) -> bool {
+            self.now += gap;
+            self.worked += Duration::from_micros(work);
+            self.pace.tick_clock(self.now, self.worked);
+            let is_due = self.pace.is_due(self.now);
+            if is_due {
+                let (began, took) = (self.now, self.took);
+                self.pace.record(Tick { began, took, regions: 1, awake_regions: 1 });
+            }
+            is_due
+        }
+    }
+
+    #[test]
+    fn a_store_with_little_of_a_core_ticks_many_regions_less_often_until_it_gets_more() {
+        let mut store = AwakeStore { took: 1_500, ..Default::default() };
+        assert_eq!(store.run(TICK, 6_000), 100);
+        assert_eq!(store.run(2 * TICK, 6_000), 20);
+        assert!(store.pace.is_overloaded());
+        assert_eq!(store.run(TICK, 6_000), 100);
+        assert!(!store.pace.is_overloaded());
+    }
+
+    #[test]
+    fn a_store_with_little_of_a_core_ticks_few_regions_whenever_it_runs() {
+        let mut store = AwakeStore { took: 300, ..Default::default() };
+        assert_eq!(store.run(2 * TICK, 1_000), 100);
+        assert!(!store.pace.is_overloaded());
+    }
+
+    #[test]
+    fn long_work_for_clients_costs_no_tick() {
+        let mut store = AwakeStore { took: 1_500, ..Default::default() };
+        assert_eq!(store.run(2 * TICK, 2 * TICK), 100);
+        assert!(!store.pace.is_overloaded());
+    }
+
+    #[test]
+    fn a_long_stop_of_the_process_delays_only_one_tick() {
+        let mut store = AwakeStore { took: 1_500, ..Default::default() };
+        store.run(TICK, 6_000);
+        assert!(!store.tick(60_000_000, 0));
+        assert!(store.tick(TICK, 6_000));
+        assert!(!store.pace.is_overloaded());
     }
 
     #[test]
