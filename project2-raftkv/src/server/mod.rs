@@ -84,7 +84,7 @@ mod workers;
 
 pub use disk::{MemoryBudget, Opened, STORE, draw, open};
 pub use driver::{Driven, TIMEOUT, spawn};
-pub use endpoint::endpoint;
+pub use endpoint::{endpoint, for_bulk_data};
 pub use executor::Executor;
 pub use inputs::{Input, Inputs, TICK};
 pub use member::{Config, Member};

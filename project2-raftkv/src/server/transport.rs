@@ -32,7 +32,7 @@ use tonic::metadata::MetadataMap;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
-use super::endpoint::{KEEPALIVE_INTERVAL, endpoint};
+use super::endpoint::{endpoint, for_bulk_data};
 use super::frames::Frames;
 use super::inputs::{Input, Inputs};
 use super::queued_bytes::QueuedBytes;
@@ -51,9 +51,6 @@ const MAX_INFLIGHT_CHUNKS: usize = 4;
 
 /// The first and the longest pause between two attempts to connect.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
-
-/// The time limit for connecting.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A snapshot is given up after a whole interval of this length in which no chunk has left.
 const SNAPSHOT_STALL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -234,16 +231,14 @@ impl<N: Neighbours> SharedTransport<N> {
         self.transfers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Connects to a store. The connection breaks if a ping has no answer within `patience`.
-    async fn connect(&self, store: u64, patience: Duration) -> Result<TikvClient<Channel>, Status> {
+    async fn connect(
+        &self,
+        store: u64,
+        adjust: fn(Endpoint) -> Endpoint,
+    ) -> Result<TikvClient<Channel>, Status> {
         let address = self.neighbours.address_of(store).await?;
         let endpoint = self.neighbours.endpoint(&address);
-        let endpoint = endpoint
-            .map_err(|e| Status::invalid_argument(with_causes(&e)))?
-            .connect_timeout(CONNECT_TIMEOUT)
-            .tcp_nodelay(true)
-            .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
-            .keep_alive_timeout(patience);
+        let endpoint = adjust(endpoint.map_err(|e| Status::invalid_argument(with_causes(&e)))?);
         let failed = |e| Status::unavailable(format!("{address}: {}", with_causes(&e)));
         let channel = endpoint.connect().await.map_err(failed)?;
         Ok(TikvClient::new(channel).max_encoding_message_size(usize::MAX))
@@ -296,7 +291,7 @@ impl<N: Neighbours> SharedTransport<N> {
         waiting: &mut Frames,
         pause: &mut Duration,
     ) -> Result<(), Status> {
-        let mut client = self.connect(store, KEEPALIVE_INTERVAL).await?;
+        let mut client = self.connect(store, |endpoint| endpoint).await?;
         client.raft(self.on(store, tokio_stream::empty())).await?;
         *pause = BACK_OFF.0;
         self.tell(self.neighbours.admitted(store)).await;
@@ -324,8 +319,7 @@ impl<N: Neighbours> SharedTransport<N> {
     }
 
     async fn send_snapshot(&self, to: u64, stream: SnapStream) -> Result<(), Status> {
-        // On a slow link, a ping waits behind the chunks.
-        let mut client = self.connect(to, SNAPSHOT_STALL_TIMEOUT).await?;
+        let mut client = self.connect(to, for_bulk_data).await?;
         let (chunks, outgoing) = channel(MAX_INFLIGHT_CHUNKS);
         let reading = tokio::task::spawn_blocking(move || -> crate::Result<()> {
             let first = SnapshotChunk { message: Some(stream.message), ..Default::default() };

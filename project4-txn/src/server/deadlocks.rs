@@ -80,7 +80,7 @@ fn update(stores: &mut Stores, listed: impl Iterator<Item = Store>, pd: &Pd) {
 }
 
 fn connect(pd: &Pd, address: &str) -> Option<TikvClient<Channel>> {
-    let channel = pd.endpoint(address).ok()?.connect_timeout(CALL_TIMEOUT).connect_lazy();
+    let channel = pd.endpoint(address).ok()?.connect_lazy();
     Some(TikvClient::new(channel).max_decoding_message_size(MAX_REQUEST_LEN))
 }
 

@@ -42,9 +42,21 @@ const _: () = assert!(
     "pings keep a connection open"
 );
 
+/// The time limit for the answer to a ping that may wait behind a whole window of data. So a link
+/// that delivers 20 KiB/s or more does not count as dead.
+pub const BULK_PING_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The start of the user agent of our own programs. The official Rust client's begins with `tonic/`,
+/// too, and our programs rely on how stores answer that client. The rest marks them as ours.
+pub const OWN_AGENT: &str = "tonic/tinykv";
+
 /// The maximum number of calls and streams in progress on one connection, as in TiKV. A client
 /// delays further ones by itself.
 const MAX_CALLS_PER_CONNECTION: u32 = 1024;
+
+/// The maximum number of calls that a client may cancel before the server has seen them. Beyond it,
+/// h2 closes the connection. While a server stalls, each of a client's calls may reach its deadline.
+const MAX_UNSEEN_CANCELLED_CALLS: usize = MAX_CALLS_PER_CONNECTION as usize;
 
 /// The pause after a connection could not be accepted.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -151,7 +163,9 @@ impl Listener {
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .max_concurrent_streams(MAX_CALLS_PER_CONNECTION)
+            .http2_max_pending_accept_reset_streams(Some(MAX_UNSEEN_CANCELLED_CALLS))
             .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
+            .http2_keepalive_timeout(Some(BULK_PING_TIMEOUT))
             .serve_with_incoming_shutdown(service, incoming, stop.clone().stopped());
         let too_late = async {
             stop.stopped().await;

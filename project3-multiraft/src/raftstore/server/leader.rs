@@ -154,7 +154,6 @@ impl Members {
 
     fn connect(&mut self, address: &str) -> Result<(), Error> {
         let endpoint = endpoint(address, &self.security)?;
-        let endpoint = endpoint.connect_timeout(Duration::from_secs(1)).tcp_nodelay(true);
         self.clients.insert(address.to_owned(), PdClient::new(endpoint.connect_lazy()));
         Ok(())
     }

@@ -12,7 +12,7 @@ use proto::schedulerpb::envelope::Content;
 use proto::schedulerpb::member_client::MemberClient;
 use proto::schedulerpb::member_server::{Member, MemberServer};
 use proto::schedulerpb::{Delivered, Envelope, Envelopes};
-use raftkv::server::endpoint;
+use raftkv::server::{endpoint, for_bulk_data};
 use standalone::server::{MAX_REQUEST_LEN, Security, task, with_causes};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -61,7 +61,8 @@ impl Links {
 /// Sends the envelopes for one address, until its queue is dropped.
 async fn deliver(address: String, security: Security, mut waiting: mpsc::Receiver<Envelope>) {
     let endpoint = match endpoint(&address, &security) {
-        Ok(endpoint) => endpoint.connect_timeout(CALL_TIMEOUT).tcp_nodelay(true),
+        // Each call has a deadline that grows with its size.
+        Ok(endpoint) => for_bulk_data(endpoint),
         Err(error) => return tracing::warn!(address, %error, "a member's address is invalid"),
     };
     let mut client = MemberClient::new(endpoint.connect_lazy());

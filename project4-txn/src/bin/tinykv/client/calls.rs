@@ -1,5 +1,7 @@
 //! The calls of `tikvpb.Tikv` that the commands use, each with its response type.
 
+use std::time::Duration;
+
 use proto::errorpb;
 use proto::kvrpcpb::{
     BatchGetRequest, BatchGetResponse, BatchRollbackRequest, BatchRollbackResponse,
@@ -12,9 +14,14 @@ use proto::kvrpcpb::{
     ScanResponse, SplitRegionRequest, SplitRegionResponse,
 };
 use proto::tikvpb::tikv_client::TikvClient;
+use tokio::time::timeout;
 use tonic::Status;
 use tonic::transport::Channel;
 use txn::client::{Request, Response};
+
+/// The time limit for an answer. It includes the wait for a connection, which a limit on the
+/// endpoint would leave out.
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A request to a region.
 pub trait Call: Clone + Send + Sync + 'static {
@@ -35,6 +42,10 @@ pub trait Call: Clone + Send + Sync + 'static {
     fn region_error(answer: &Self::Answer) -> Option<&errorpb::Error>;
 }
 
+fn no_answer() -> Status {
+    Status::deadline_exceeded(format!("no answer in {} s", ANSWER_TIMEOUT.as_secs()))
+}
+
 macro_rules! calls {
     ($($request:ident => $method:ident -> $answer:ident),+ $(,)?) => {
         $(impl Call for $request {
@@ -46,7 +57,8 @@ macro_rules! calls {
                 context: Context,
             ) -> Result<$answer, Status> {
                 let request = $request { context: Some(context), ..self };
-                Ok(store.$method(request).await?.into_inner())
+                let answer = timeout(ANSWER_TIMEOUT, store.$method(request)).await;
+                Ok(answer.map_err(|_| no_answer())??.into_inner())
             }
 
             fn region_error(answer: &$answer) -> Option<&errorpb::Error> {

@@ -474,10 +474,7 @@ impl Map {
         if !self.connections.contains_key(address) {
             let endpoint = pd
                 .endpoint(address)
-                .map_err(|e| format!("a store has the invalid address {address}: {e}"))?
-                .connect_timeout(Duration::from_secs(1))
-                .timeout(Duration::from_secs(5))
-                .tcp_nodelay(true);
+                .map_err(|e| format!("a store has the invalid address {address}: {e}"))?;
             let connect = || {
                 TikvClient::new(endpoint.connect_lazy()).max_decoding_message_size(MAX_ANSWER_LEN)
             };

@@ -5,7 +5,6 @@
 //! a failed command has no error text.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use proto::tikvpb::BatchCommandsRequest;
 use proto::tikvpb::batch_commands_request::{Request as Command, request::Cmd};
@@ -19,11 +18,10 @@ use tonic::Status;
 use tonic::transport::Channel;
 use txn::client::{Request, Response};
 
+use super::calls::ANSWER_TIMEOUT;
+
 /// The maximum number of unanswered requests, and of queued ones. Further callers wait.
 const MAX_PENDING_REQUESTS: usize = 1024;
-
-/// The time limit for an answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 type Call = (Box<Request>, oneshot::Sender<Box<Answered>>);
 
