@@ -96,6 +96,8 @@ const OWN_FIELDS: &[(&str, &str)] = &[
     ("StoreStats", "is_short_of_space"),
     ("StoreStats", "reserve"),
     ("StoreStats", "is_overloaded"),
+    ("StoreStats", "unreached_store"),
+    ("StoreStats", "lagging_store"),
     ("RaftMessage", "committed_entry"),
     ("RegionHeartbeatRequest", "asking_peer"),
     ("RegionHeartbeatResponse", "known_region"),

@@ -3,6 +3,7 @@
 use proto::eraftpb::{ConfState, Entry};
 
 use crate::error::{Error, Result};
+use crate::held::HeldMembers;
 use crate::quorum::{Majority, Quorum};
 
 /// The configuration of a node. Times are in ticks, sizes in bytes. The names come from raft-rs.
@@ -65,6 +66,9 @@ pub struct Config {
     /// Project 3 returns false for membership changes: a node that has not applied one might count
     /// the wrong votes.
     pub campaign_gate: Option<fn(&Entry) -> bool>,
+    /// *Seam.* The members that get no appends for now, because the link to them is busy. Only a
+    /// server holds any.
+    pub held: HeldMembers,
 }
 
 impl Config {
@@ -89,6 +93,7 @@ impl Config {
             age: 0,
             quorum: Majority::of,
             campaign_gate: None,
+            held: HeldMembers::default(),
         }
     }
 

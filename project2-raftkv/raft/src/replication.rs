@@ -48,6 +48,9 @@ impl<S: Storage> Raft<S> {
         let entry_count = self.log.last_index() + 1 - self.log.first_index()?;
         for i in 0..self.peers.len() {
             let to = self.peers[i];
+            if self.config.held.contains(to) {
+                continue;
+            }
             let mut sent_count = 0;
             while self.maybe_send_append(to)? {
                 sent_count += 1;
@@ -67,8 +70,10 @@ impl<S: Storage> Raft<S> {
     /// Returns whether the next Ready will send appends.
     pub(crate) fn owes_appends(&self) -> bool {
         let last_index = self.log.last_index();
-        self.role == Role::Leader
-            && self.progress.iter().any(|(&id, p)| id != self.id && p.wants_append(last_index))
+        let is_owed = |(&id, progress): (&u64, &Progress)| {
+            id != self.id && progress.wants_append(last_index) && !self.config.held.contains(id)
+        };
+        self.role == Role::Leader && self.progress.iter().any(is_owed)
     }
 
     /// Sends one append to a member, if it needs one and is not paused. Returns whether a message

@@ -168,7 +168,13 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
     pub fn tick(&mut self) -> Result<Vec<u64>> {
         self.kv.check()?;
         self.watchdog.tick();
+        self.transport.tick();
         Ok(self.transport.receivers())
+    }
+
+    /// Returns a store whose messages have been lost for a while, because it is out of reach.
+    pub fn unreached_store(&self) -> Option<u64> {
+        self.transport.unreached_store()
     }
 
     /// Returns true while the store is silent because a commit is stuck; see [`Watchdog`].

@@ -11,7 +11,7 @@ use proto::tikvpb::BatchRaftMessage;
 use standalone::server::MAX_REQUEST_LEN;
 use tokio::sync::mpsc::Receiver;
 
-use super::queued_bytes::QueuedBytes;
+use super::waiting_appends::WaitingAppends;
 use crate::cmd::MAX_ENTRY_LEN;
 
 /// The maximum number of messages in a frame.
@@ -32,13 +32,13 @@ pub(super) struct Frames {
     waiting: Receiver<RaftMessage>,
     /// A message that did not fit into the last frame, and its size.
     first_of_next_frame: Option<(RaftMessage, usize)>,
-    /// The count of the queue. A frame's messages stay in it until the caller removes them.
-    pub(super) queued_bytes: QueuedBytes,
+    /// The appends in the queue. Those of a frame stay here until the caller removes them.
+    pub(super) appends: WaitingAppends,
 }
 
 impl Frames {
     pub(super) fn new(waiting: Receiver<RaftMessage>) -> Self {
-        Frames { waiting, first_of_next_frame: None, queued_bytes: QueuedBytes::default() }
+        Frames { waiting, first_of_next_frame: None, appends: WaitingAppends::default() }
     }
 
     /// Waits for the next frame. It has all messages that wait at that time, up to the limits.
@@ -47,7 +47,7 @@ impl Frames {
         let (first, mut bytes) = match self.first_of_next_frame.take() {
             Some(held) => held,
             None => loop {
-                if let Some(fitting) = measured(self.waiting.recv().await?, &self.queued_bytes) {
+                if let Some(fitting) = measured(self.waiting.recv().await?, &self.appends) {
                     break fitting;
                 }
             },
@@ -57,7 +57,7 @@ impl Frames {
         while msgs.len() < MAX_MESSAGES_PER_FRAME
             && let Ok(next) = self.waiting.try_recv()
         {
-            let Some((next, len)) = measured(next, &self.queued_bytes) else { continue };
+            let Some((next, len)) = measured(next, &self.appends) else { continue };
             if bytes + len > MAX_FRAME_BYTES {
                 self.first_of_next_frame = Some((next, len));
                 break;
@@ -68,24 +68,29 @@ impl Frames {
         Some(BatchRaftMessage { msgs })
     }
 
-    /// Drops all waiting messages. Returns false if there will be no more.
-    pub(super) fn clear(&mut self) -> bool {
-        self.first_of_next_frame = None;
-        while self.waiting.try_recv().is_ok() {}
-        self.queued_bytes.clear();
-        !self.waiting.is_closed()
+    /// Drops all waiting messages, and returns their number.
+    pub(super) fn clear(&mut self) -> usize {
+        let held = self.first_of_next_frame.take().into_iter().count();
+        let waiting = std::iter::from_fn(|| self.waiting.try_recv().ok()).count();
+        self.appends.clear();
+        held + waiting
+    }
+
+    /// Returns true if the sending end was dropped.
+    pub(super) fn is_closed(&self) -> bool {
+        self.waiting.is_closed()
     }
 }
 
 /// Returns a message with its size in a frame. Returns `None` if the message is too large for every
 /// store. It is then dropped and logged. Otherwise Raft would send it again and again, and break
 /// every stream.
-fn measured(message: RaftMessage, queued_bytes: &QueuedBytes) -> Option<(RaftMessage, usize)> {
+fn measured(message: RaftMessage, appends: &WaitingAppends) -> Option<(RaftMessage, usize)> {
     let len = message.encoded_len() + FRAMING_BYTES;
     if len <= MAX_REQUEST_LEN {
         return Some((message, len));
     }
-    queued_bytes.remove(&message);
+    appends.remove(&message);
     tracing::error!(
         region = message.region_id,
         kind = ?message.message.as_ref().map(proto::eraftpb::Message::msg_type),

@@ -127,11 +127,11 @@ impl Member {
         };
         let others: BTreeSet<u64> =
             config.peers.keys().copied().filter(|&id| id != config.id).collect();
-        let mut transport = Transport::new(neighbours.clone(), inputs.clone());
+        let mut transport = Transport::new(neighbours.clone(), inputs.clone(), setup.raft.held);
         for &other in &others {
             // Connect at once: the other members must accept a new disk before it can send
             // messages.
-            transport.way(other);
+            transport.link(other);
         }
         let executor = Executor::start(kv, log, transport, done, RegionJob::run, |_, _| ())?;
         let driver = Driver {

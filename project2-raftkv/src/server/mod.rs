@@ -19,9 +19,10 @@
 //! - `workers`: the log writer merges all waiting writes into one commit. The kv writer and the
 //!   region worker do one job after the other. If the loop is idle, it does small writes of the
 //!   data itself. `shrinker` gives unused disk space back. `sync_pace` keeps syncs short.
-//! - `transport`: two bounded queues and connections for each other store, so that a slow or dead
-//!   store does not delay the others, and heartbeats do not wait behind entries. There is a growing
-//!   pause between attempts to connect. A snapshot has its own stream; `transfers` limits them.
+//! - `transport`: a `link` to each other store, so that a slow or dead store does not delay the
+//!   others. A snapshot has its own stream; `transfers` limits them.
+//! - `link`: two bounded queues and connections, so that heartbeats do not wait behind entries.
+//!   `waiting_appends` keeps the queue of entries short, and `outage` reports a broken link.
 //! - `frames`: packs messages into frames of limited size.
 //! - `service`: the calls from other stores.
 //! - [`endpoint`]: connections to other servers, encrypted or not.
@@ -47,7 +48,7 @@
 //! | the same, if the backlog is full | 64 MiB | the store takes no Ready until it has caught up |
 //! | jobs for the region worker | 64 | the executor keeps them; a region has only a few |
 //! | messages to another store, per connection | 4096 | the message is dropped; Raft repeats what matters |
-//! | the entries in these messages and their frames | 16 MiB | the append is dropped; Raft repeats it |
+//! | the entries in these messages and their frames | 16 MiB | a peer with an append in the queue gets no further one |
 //! | frames on the wire, per connection | 16 | the messages wait in the queue above |
 //! | a snapshot to another store | 4 chunks | the reader of the snapshot waits |
 //! | results from workers | none | there are never more results than requests |
@@ -69,9 +70,10 @@ mod executor;
 mod frames;
 mod group;
 mod inputs;
+mod link;
 mod member;
+mod outage;
 mod pd;
-mod queued_bytes;
 mod runtime;
 mod service;
 mod shrinker;
@@ -80,6 +82,7 @@ mod sync_pace;
 mod transfers;
 mod transport;
 mod uptime;
+mod waiting_appends;
 mod workers;
 
 pub use disk::{MemoryBudget, Opened, STORE, draw, open};

@@ -20,6 +20,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::commits::Commits;
 use super::intake::{Intake, Progress};
+use super::lags::Lags;
 use super::links::Links;
 use super::neighbours::Stores;
 use super::pace::{Pace, Tick, work_time};
@@ -68,6 +69,10 @@ pub(super) struct Counts {
     pub(super) reserve_bytes: u64,
     /// A region that is too large but has no key to split at.
     pub(super) unsplittable_region_id: Option<u64>,
+    /// A store that this one cannot reach.
+    pub(super) unreached_store_id: Option<u64>,
+    /// A store whose copy of a region stays behind its leader here.
+    pub(super) lagging_store_id: Option<u64>,
     /// Once the store is stopping: the regions that still need it.
     pub(super) dependent_regions: Option<usize>,
 }
@@ -85,6 +90,7 @@ pub(super) struct Driver {
     pub(super) had_reader: bool,
     pub(super) counts: watch::Sender<Counts>,
     pub(super) links: Links,
+    pub(super) lags: Lags,
     pub(super) pace: Pace,
     /// True if a step of a transaction has arrived since the last early commit.
     pub(super) expects_reader: bool,
@@ -210,7 +216,7 @@ impl Driver {
         }
     }
 
-    fn count(&self, sending: usize, duties: Option<usize>) {
+    fn count(&mut self, sending: usize, duties: Option<usize>) {
         let (waiting, is_stuck) = (self.store.waiting(), self.executor.is_stuck());
         self.metrics.is_stuck.set(is_stuck.into());
         let snapshots = self.metrics.snapshots_in_transit.with_label_values(&["sending"]);
@@ -231,6 +237,8 @@ impl Driver {
             self.metrics.disk_bytes.with_label_values(&["available"]).set(available.cast_signed());
         }
         counts.unsplittable_region_id = self.store.unsplittable();
+        counts.unreached_store_id = self.executor.unreached_store();
+        counts.lagging_store_id = self.lags.check(&self.store, counts.unreached_store_id);
         let held = self.store.peers().filter(|(_, peer)| peer.node().storage().holds_snapshot());
         self.metrics.built_snapshots.set(i64::try_from(held.count()).unwrap_or(i64::MAX));
         for (region, peer) in self.store.peers() {

@@ -4,7 +4,7 @@
 //! ```text
 //!   clients ──gRPC──> a service on `RaftStorage` ──────────┐ inbox (bounded)        ┌──> log writer thread ──> raft.wal, raft.redb
 //!   stores ───gRPC──> StoreService ────────────────────────┴──> loop: Store ────────┼──> kv writer thread ───> kv.redb
-//!   stores <──gRPC── Transport: one queue and stream per store <────────────────────┼──> region worker thread ─> kv.redb
+//!   stores <──gRPC── Transport: two queues and streams per store <──────────────────┼──> region worker thread ─> kv.redb
 //!   scheduler <──gRPC── Reports: heartbeats out, operators and ids in <─────────────┘
 //! ```
 //!
@@ -17,6 +17,7 @@
 //!   the transport and the service between stores are project 2's (`raftkv::server`). They do not
 //!   depend on the number of regions.
 //! - `pace`: slows the ticks of the regions while the store cannot keep up with them.
+//! - `lags`: finds the copies that stay behind their leader.
 //! - `neighbours`: the addresses of other stores, and the check that they belong to the cluster.
 //! - `pd`: the connection to the scheduler, which checks every answer.
 //! - `pd_client`: heartbeats to the scheduler, and its operators.
@@ -39,7 +40,8 @@
 //! | to the kv writer | 1 | never: the store requests one commit at a time |
 //! | data that collects for the next such commit | 64 MiB | the store takes no Ready: it is silent until the disk has caught up |
 //! | to the region worker | 64 | the loop waits |
-//! | to another store | 4096 messages, or 16 MiB of entries | the message is dropped; Raft sends it again if necessary |
+//! | to another store | 4096 messages | the message is dropped; Raft sends it again if necessary |
+//! | the entries in these messages | 16 MiB | the regions take turns |
 //! | to the scheduler | 4096 reports | the report is dropped; the next heartbeat repeats it |
 
 mod clocks;
@@ -48,6 +50,7 @@ mod config;
 mod driver;
 mod identity;
 mod intake;
+mod lags;
 mod leader;
 mod leave;
 mod links;
@@ -67,6 +70,7 @@ pub use config::{Flags, Options, Settings};
 pub use driver::{Inputs, Order};
 pub use identity::{has_store, reserve_id, stored_id};
 pub use links::Links;
+pub use neighbours::Stores;
 pub use pace::WAY_OUT_OF_OVERLOAD;
 pub use pd::{Pd, PdAnswer, PdError};
 pub use replace::{CorruptStore, OlderCopy};

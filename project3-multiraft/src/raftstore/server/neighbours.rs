@@ -49,7 +49,7 @@ pub(super) enum DirectoryConflict {
 /// The stores of one cluster. The scheduler assigns each store id once, to one disk. So, unlike in
 /// project 2, stores do not compare disk ids.
 #[derive(Clone)]
-pub(super) struct Stores {
+pub struct Stores {
     pub(super) own_store_id: u64,
     pub(super) pd: Pd,
     // Needs a lock because each connection has its own task. Never held across an await.
@@ -78,10 +78,14 @@ impl Stores {
 
     /// Returns the stamp of each other store that was not removed.
     fn other_stamps(&self) -> BTreeMap<u64, i64> {
+        self.record().others(self.own_store_id).map(|(id, known)| (id, known.stamp)).collect()
+    }
+
+    /// Returns the last known address of each other store that was not removed, by its id.
+    pub fn others(&self) -> BTreeMap<u64, String> {
         let record = self.record();
-        let others =
-            record.stores.iter().filter(|(id, known)| **id != self.own_store_id && !known.removed);
-        others.map(|(&id, known)| (id, known.stamp)).collect()
+        let others = record.others(self.own_store_id);
+        others.map(|(id, known)| (id, known.address.clone())).collect()
     }
 
     /// Adds the scheduler's stores and its safe point to the record in memory. A scheduler that was

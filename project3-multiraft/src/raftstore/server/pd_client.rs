@@ -168,6 +168,8 @@ pub(super) async fn live(
             shortage: level,
             reserve_bytes: reserve,
             unsplittable_region_id: unsplittable,
+            unreached_store_id,
+            lagging_store_id,
             ..
         } = *counts.borrow_and_update();
         // A capacity of 0 means that the size is unknown.
@@ -188,6 +190,8 @@ pub(super) async fn live(
             is_stopping: is_stopping || tokio::time::Instant::now() < warm_at,
             start_time,
             unsplittable_region: unsplittable.unwrap_or(0),
+            unreached_store: unreached_store_id.unwrap_or(0),
+            lagging_store: lagging_store_id.unwrap_or(0),
             ..Default::default()
         };
         let sent = beat(&pd, &store, stats, &inputs).await;

@@ -91,6 +91,12 @@ impl Record {
         Ok(record)
     }
 
+    /// Returns the stores that were not removed, except `me`.
+    pub(super) fn others(&self, me: u64) -> impl Iterator<Item = (u64, &KnownStore)> {
+        let all = self.stores.iter().map(|(&id, known)| (id, known));
+        all.filter(move |(id, known)| *id != me && !known.removed)
+    }
+
     fn checksum(&self) -> io::Result<u32> {
         Ok(crc32fast::hash(&serde_json::to_vec(self)?))
     }

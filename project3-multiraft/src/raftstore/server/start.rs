@@ -24,6 +24,7 @@ use super::config::{Options, Settings};
 use super::driver::{Counts, Driver, Inputs, Order};
 use super::identity::{self, identify};
 use super::intake::Intake;
+use super::lags::Lags;
 use super::neighbours::Stores;
 use super::pace::Pace;
 use super::pd::{Pd, Retries};
@@ -52,6 +53,8 @@ pub struct Handles {
     pub pd: Pd,
     /// The store's id.
     pub store: u64,
+    /// The other stores of the cluster, which are known even while the scheduler is away.
+    pub stores: Stores,
     /// Signals that the server is stopping.
     pub stop: Stop,
     /// The metrics that `/metrics` serves. A service for clients may add its own.
@@ -198,7 +201,7 @@ impl StoreServer {
         let metrics = status::Metrics::new(id)?;
         let log =
             Arc::new(status::Timed { log, commit_seconds: metrics.log_append_seconds.clone() });
-        let transport = Transport::new(neighbours.clone(), inputs.clone());
+        let transport = Transport::new(neighbours.clone(), inputs.clone(), config.raft.held);
         let driver = Driver {
             store,
             intake: Intake::new(space.room),
@@ -210,6 +213,7 @@ impl StoreServer {
             commits: Commits::default(),
             counts,
             links: settings.links.clone(),
+            lags: Lags::default(),
             pace: Pace::default(),
             expects_reader: false,
             stopping: stopping.clone(),
@@ -221,6 +225,7 @@ impl StoreServer {
             inputs: inputs.clone(),
             pd: pd.clone(),
             store: id,
+            stores: neighbours.clone(),
             stop: stop.clone(),
             registry: metrics.registry().clone(),
         };

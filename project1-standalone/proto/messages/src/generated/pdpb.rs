@@ -349,6 +349,12 @@ pub struct StoreStats {
     /// Our own: the store has more awake regions than it can serve, so it ticks more slowly.
     #[prost(bool, tag = "1007")]
     pub is_overloaded: bool,
+    /// Our own: a store to which this one cannot deliver its messages, or 0.
+    #[prost(uint64, tag = "1008")]
+    pub unreached_store: u64,
+    /// Our own: a store whose copy of a region stays behind its leader on this store, or 0.
+    #[prost(uint64, tag = "1009")]
+    pub lagging_store: u64,
 }
 /// The traffic of one peer since the last report.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

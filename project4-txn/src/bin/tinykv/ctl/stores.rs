@@ -141,6 +141,7 @@ impl Session {
         warnings
             .extend(list(&format!("regions with fewer than {replicas} working copies"), &short));
         warnings.extend(shortage(&stores, replicas));
+        warnings.extend(self.broken_links(&stores).await?);
         warnings.extend(self.scheduler_warnings().await?);
         let (outages, expiring) = tokio::join!(self.outages(&regions), self.expiring(&stores));
         let notes = self.notes(&stores).await?;
@@ -189,6 +190,24 @@ impl Session {
             lacking.retain(|found| ids.contains(&id(found)) && lacks(found));
         }
         Ok(lacking.iter().map(id).collect())
+    }
+
+    /// Returns a line for each link between working stores that is cut or too slow. A store that has
+    /// just started gets the time for two reports, because the last ones may be from before.
+    async fn broken_links(&self, stores: &[Observed]) -> Result<Vec<String>, AnyError> {
+        let working = stores.iter().filter(|seen| seen.works());
+        let working: BTreeSet<u64> = working.map(|seen| seen.store.id).collect();
+        let deadline = Instant::now() + TWO_REPORTS_DELAY;
+        loop {
+            let mut lines = Vec::new();
+            for &id in &working {
+                lines.extend(link_warning(&self.client.pd().stats(id).await?, &working));
+            }
+            if lines.is_empty() || Instant::now() >= deadline {
+                return Ok(lines);
+            }
+            sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// Returns a line for each store that is near its reserve of disk space, is overloaded, or has a
@@ -400,6 +419,23 @@ fn without_majority(regions: &[pdpb::Region], stores: &[Observed], lacking: &[u6
     let all = regions.iter().filter_map(|found| Some((found, found.region.as_ref()?)));
     let with_keys = all.filter(|(_, region)| region.start_key[..] != TAIL_START[..]);
     with_keys.filter(|(found, region)| is_blocked(found, region)).map(|(_, r)| r.id).collect()
+}
+
+/// Returns a line if a store reports a problem with another one that is `working`.
+fn link_warning(stats: &pdpb::StoreStats, working: &BTreeSet<u64>) -> Option<String> {
+    let pdpb::StoreStats { store_id, unreached_store, lagging_store, .. } = stats;
+    if working.contains(unreached_store) {
+        return Some(format!(
+            "store {store_id} cannot reach store {unreached_store}: check the network between \
+             them. The log of store {store_id} has the reason"
+        ));
+    }
+    working.contains(lagging_store).then(|| {
+        format!(
+            "store {lagging_store} stays behind its leaders on store {store_id}: check the network \
+             between them, and the disk of store {lagging_store}"
+        )
+    })
 }
 
 /// Returns a line for a store that is short of space.
