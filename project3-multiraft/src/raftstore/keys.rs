@@ -5,7 +5,9 @@
 //! cost: raw keys that share their first eight bytes cannot be separated by a split. A cluster that
 //! holds only raw keys has no such limit; see `raw_splits`.
 
+use standalone::Error;
 use standalone::keys::RAW_PREFIX;
+use standalone::raw::MAX_KEY_LEN;
 
 const ENCODING_GROUP_BYTES: usize = 8;
 
@@ -54,6 +56,22 @@ pub fn is_boundary(position: &[u8]) -> bool {
     encoding_in(position).is_some_and(|encoding| encoding.len() == position.len())
 }
 
+/// Refuses a position that stands for a key above the limit on keys. Every message about a region
+/// carries its boundaries, and regions never merge, so a huge one would do harm for good.
+///
+/// # Errors
+/// [`Error::KeyTooLarge`].
+pub fn check_boundary_len(position: &[u8], is_raw_only: bool) -> Result<(), Error> {
+    let len = match position.last() {
+        Some(marker) if !is_raw_only && is_boundary(position) => {
+            let groups = position.len() / (ENCODING_GROUP_BYTES + 1);
+            groups * ENCODING_GROUP_BYTES - usize::from(0xff - marker)
+        }
+        _ => position.len(),
+    };
+    if len > MAX_KEY_LEN { Err(Error::KeyTooLarge { len, limit: MAX_KEY_LEN }) } else { Ok(()) }
+}
+
 /// Returns the boundary for an engine key. A transactional key begins with its encoding, and a
 /// timestamp may follow. So its boundary lies *before* the key, and a split there gives the key to
 /// the right part.
@@ -75,6 +93,17 @@ mod tests {
     use standalone::keys::raw_key;
 
     use super::*;
+
+    #[test]
+    fn a_boundary_has_the_limit_of_its_key() {
+        for (len, fits) in [(0, true), (MAX_KEY_LEN, true), (MAX_KEY_LEN + 1, false)] {
+            let key = vec![b'k'; len];
+            assert_eq!(check_boundary_len(&encode(&key), false).is_ok(), fits, "{len}, encoded");
+            assert_eq!(check_boundary_len(&key, true).is_ok(), fits, "{len}, raw");
+        }
+        // Without transactions, a key that looks like an encoding stands for itself.
+        assert!(check_boundary_len(&encode(&[b'k'; MAX_KEY_LEN]), true).is_err());
+    }
 
     #[test]
     fn raw_keys_that_cannot_be_separated_have_one_boundary() {

@@ -5,11 +5,15 @@ use std::sync::Arc;
 
 use axum::Router;
 use multiraft::process::AnyError;
-use multiraft::raftstore::server::{Clients, Handles, Options, Served, Settings, StoreServer};
+use multiraft::raftstore::server::{
+    Clients, Handles, Links, Options, Served, Settings, StoreServer,
+};
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
 use standalone::server::{SystemClock, TikvService, task};
 
+use super::connections::Connections;
+use super::detours::Detours;
 use super::last_timestamp::LastTimestamp;
 use super::leaderships::Leaderships;
 use super::measured::{self, Measured};
@@ -43,8 +47,8 @@ pub async fn start_store_with_options(
     let concurrency = Concurrency::in_cluster();
     let leaderships = Leaderships::new(concurrency.clone());
     let observer = Box::new(leaderships.clone());
-    let data = settings.data.clone();
-    let serve = |handles| serve(handles, data, concurrency, leaderships, pages);
+    let (data, links) = (settings.data.clone(), settings.links.clone());
+    let serve = |handles| serve(handles, data, links, concurrency, leaderships, pages);
     Box::pin(StoreServer::start_with_options(settings, options, vec![observer], serve)).await
 }
 
@@ -53,19 +57,22 @@ pub async fn start_store_with_options(
 fn serve(
     handles: Handles,
     data: PathBuf,
+    links: Links,
     concurrency: Concurrency,
     leaderships: Leaderships,
     pages: impl FnOnce(Watch) -> Router,
 ) -> Served<impl Clients> {
-    let Handles { storage: replicated, inputs, pd, stop, store, registry } = handles;
+    let Handles { storage: replicated, inputs, pd, stop, store, stores, registry } = handles;
     // With a scheduler, only its safe point counts, even before the store knows it.
     concurrency.learn_safe_point(TimeStamp::ZERO).expect("zero has passed");
     let tracker = Tracker::default();
     let storage = tracker.track(replicated.clone());
     let latches = Latches::new();
     let raw = RawApi::new(storage.clone(), latches.clone(), Arc::new(SystemClock));
+    let connections = Connections::new(store, stores, pd.clone(), links);
+    let all = AllRegions { pd: pd.clone(), connections: connections.clone() };
     let txn = TxnApi::new(storage, latches.clone(), concurrency.clone(), Arc::new(TokioTimer))
-        .with_elsewhere(Arc::new(AllRegions::new(pd.clone())));
+        .with_elsewhere(Arc::new(Detours::new(all.clone())));
     held::register(&registry, &concurrency, latches, txn.lock_waits().clone())
         .expect("a store's registry is its own");
     if !pd.is_raw_only() {
@@ -91,13 +98,13 @@ fn serve(
         txn: txn.clone(),
         last_lock_count: Arc::default(),
     });
-    let regions = Regions { storage: replicated, inputs, pd, leaderships };
+    let regions = Regions { storage: replicated, inputs, pd, leaderships, all };
     let times = measured::register(&registry).expect("a store's registry is its own");
-    let service = TxnService::new(TikvService::new(raw), txn, stop)
+    let service = TxnService::new(TikvService::new(raw), txn, stop.clone())
         .with_regions(regions)
         .with_tracker(tracker)
-        .with_metric(times.clone())
-        .into_service();
-    let clients = Measured { service, call_seconds: times };
+        .with_metric(times.clone());
+    connections.serve_own_calls(service.clone(), stop);
+    let clients = Measured { service: service.into_service(), call_seconds: times };
     Served { clients, pages }
 }

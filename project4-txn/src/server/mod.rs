@@ -7,7 +7,8 @@
 //!   reads.
 //! - `gc`: collects garbage in these regions, up to the scheduler's safe point.
 //! - `tracked`: lets readers skip the rollbacks of hot keys, and `gc` skip idle regions.
-//! - `remote_regions`: calls to the leaders of other regions.
+//! - `remote_regions`: calls to the leaders of other regions, over `connections`.
+//! - `detours`: sends such calls through a third store, if a link is cut.
 //! - `deadlocks`: fetches the waits of other stores.
 //! - `horizon`: the highest timestamp that the oracle can have issued.
 //! - `last_timestamp`: the largest timestamp that the scheduler gave to this store. It protects
@@ -30,7 +31,9 @@
 //! and report the changes to a clone of it.
 
 mod cluster;
+mod connections;
 mod deadlocks;
+mod detours;
 mod gc;
 mod held;
 mod horizon;

@@ -29,6 +29,7 @@ pub(super) struct Regions {
     pub(super) inputs: Inputs,
     pub(super) pd: Pd,
     pub(super) leaderships: Leaderships,
+    pub(super) all: AllRegions,
 }
 
 impl Regions {
@@ -37,7 +38,7 @@ impl Regions {
     /// already be encoded, unless the cluster holds only raw keys.
     ///
     /// # Errors
-    /// The scheduler returns no ids, or the store refuses the split. A wrong region is reported in
+    /// A key is too long, the scheduler returns no ids, or the store refuses the split. A wrong region is reported in
     /// the response.
     pub(super) async fn split(
         &self,
@@ -64,6 +65,8 @@ impl Regions {
         let single = Some(&request.split_key).filter(|key| !key.is_empty());
         let keys = single.into_iter().chain(&request.split_keys);
         let mut at: Vec<Vec<u8>> = keys.map(|key| encoded(key)).collect();
+        let check = |position: &Vec<u8>| keys::check_boundary_len(position, self.pd.is_raw_only());
+        at.iter().try_for_each(check).map_err(|e| Status::invalid_argument(e.to_string()))?;
         at.sort();
         at.dedup();
         let ask = AskBatchSplitRequest {
@@ -132,8 +135,10 @@ impl Regions {
         request: &UnsafeDestroyRangeRequest,
     ) -> crate::Result<UnsafeDestroyRangeResponse> {
         self.check(request.context.as_ref())?;
-        let regions = AllRegions::new(self.pd.clone());
-        regions.delete_range(&request.start_key, &request.end_key).await.map_err(Error::Refused)?;
+        self.all
+            .delete_range(&request.start_key, &request.end_key)
+            .await
+            .map_err(Error::Refused)?;
         Ok(UnsafeDestroyRangeResponse::default())
     }
 

@@ -1,42 +1,32 @@
 //! Calls to the leaders of other regions. The scheduler knows which store leads the region of a
 //! key. These calls ask the primary of a lock, finish transactions whose clients are gone, and destroy
-//! ranges. Transactions that conflict cause many of the first kind, so connections are reused. The
-//! region map is not cached.
+//! ranges. Each is repeated until it succeeds, or its future is dropped. The region map is not cached.
 
-use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use multiraft::raftstore::server::Pd;
+use prost::bytes::Bytes;
 use proto::errorpb;
 use proto::kvrpcpb::{
-    BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse,
-    CheckTxnStatusRequest, CheckTxnStatusResponse, Context, DeleteRangeRequest, KeyError,
+    BatchRollbackRequest, BatchRollbackResponse, CheckSecondaryLocksRequest,
+    CheckSecondaryLocksResponse, CheckTxnStatusRequest, CheckTxnStatusResponse, Context,
+    DeleteRangeRequest,
 };
 use proto::metapb::Region;
-use proto::pdpb::{GetRegionRequest, GetStoreRequest};
-use proto::tikvpb::tikv_client::TikvClient;
+use proto::pdpb::GetRegionRequest;
 use standalone::raw::MAX_KEY_LEN;
 use standalone::server::MAX_REQUEST_LEN;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tonic::Status;
-use tonic::transport::{Channel, Endpoint};
 
-use crate::api::{Asking, Elsewhere};
+use super::connections::Connections;
 use crate::mvcc::key::{decode, encode};
-use crate::workarounds::Client;
 
 /// The time between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
-
-/// The time limits for connecting and for one call. Most callers give up earlier. For the others, a
-/// repeated call would only add to the load of a slow store.
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
-const LEADER_CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The time limit for deleting a range in one region, with all attempts.
 const DELETE_RANGE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -45,20 +35,12 @@ const DELETE_RANGE_TIMEOUT: Duration = Duration::from_secs(20);
 /// limit, it never exceeds this client's maximum message size, however long the keys are.
 const MAX_KEYS_PER_CALL: usize = MAX_REQUEST_LEN / (2 * MAX_KEY_LEN + 256);
 
-/// The time after which a store's address is looked up again, and a new connection is opened. So one
-/// that hangs, or leads to an old address, needs no other detection.
-const RECONNECT_INTERVAL: Duration = Duration::from_secs(2);
-
-/// Access to all regions, including those of this store. Clones share the connections.
+/// Access to all regions, including those of this store.
 #[derive(Clone)]
 pub(super) struct AllRegions {
-    pd: Pd,
-    /// The connections for calls about transactions, and the times at which they were opened, by the
-    /// id of the store.
-    connections: Arc<Mutex<BTreeMap<u64, (Connection, Instant)>>>,
+    pub(super) pd: Pd,
+    pub(super) connections: Connections,
 }
-
-type Connection = TikvClient<Channel>;
 
 /// The leader of a region, and the context for requests to it.
 struct Leader {
@@ -67,12 +49,15 @@ struct Leader {
     region: Region,
 }
 
-impl AllRegions {
-    /// Creates access to the regions that this scheduler knows.
-    pub(super) fn new(pd: Pd) -> Self {
-        AllRegions { pd, connections: Arc::default() }
+impl Leader {
+    /// Returns how many of these sorted keys, from the first one on, belong to the region.
+    fn count_own(&self, keys: &[Bytes]) -> usize {
+        let end = &self.region.end_key[..];
+        keys.partition_point(|key| end.is_empty() || &encode(key)[..] < end)
     }
+}
 
+impl AllRegions {
     async fn leader(&self, key: &[u8]) -> Result<Leader, Status> {
         let (header, region_key) = (Some(self.pd.header()), encode(key).into());
         let ask = GetRegionRequest { header, region_key, ..Default::default() };
@@ -90,109 +75,99 @@ impl AllRegions {
         Ok(Leader { store_id: peer.store_id, context, region })
     }
 
-    async fn endpoint(&self, store_id: u64) -> Result<Endpoint, Status> {
-        let ask = GetStoreRequest { header: Some(self.pd.header()), store_id };
-        let store = self.pd.call(async |client| client.get_store(ask).await).await?.store;
-        self.pd.endpoint(&store.unwrap_or_default().address).map_err(|error| away(&error))
-    }
-
-    /// Returns a connection for calls about transactions.
-    async fn connection(&self, store_id: u64) -> Result<Connection, Status> {
-        if let Some((connection, _)) = self.recent_connections().get(&store_id) {
-            return Ok(connection.clone());
+    /// Checks keys in any regions, and answers as if they were in one: with a lock for each key, or
+    /// without any. All regions are asked at the same time, so there must be few keys.
+    /// `api/finish.rs` passes one step.
+    pub(super) async fn check_secondary_locks(
+        &self,
+        request: &CheckSecondaryLocksRequest,
+    ) -> CheckSecondaryLocksResponse {
+        let mut keys = request.keys.clone();
+        keys.sort();
+        keys.dedup();
+        let (mut checks, mut rest) = (FuturesUnordered::new(), &keys[..]);
+        while let Some(first) = rest.first() {
+            let leader = insist(|| self.leader(first)).await;
+            let (own, later) = rest.split_at(leader.count_own(rest).max(1));
+            checks.push(self.check_region(leader, request.start_version, own));
+            rest = later;
         }
-        let endpoint = self.endpoint(store_id).await?.user_agent(Client::STORE_AGENT);
-        let endpoint = endpoint.map_err(|error| away(&error))?;
-        let open = || (connect(endpoint, LEADER_CALL_TIMEOUT), Instant::now());
-        Ok(self.recent_connections().entry(store_id).or_insert_with(open).0.clone())
-    }
-
-    fn recent_connections(&self) -> MutexGuard<'_, BTreeMap<u64, (Connection, Instant)>> {
-        // No code panics while it holds the mutex.
-        let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
-        connections.retain(|_, (_, opened_at)| opened_at.elapsed() < RECONNECT_INTERVAL);
-        connections
-    }
-
-    /// Groups keys by the id of their region. It looks them all up at the same time, so there must be
-    /// few. `api/finish.rs` passes one step.
-    async fn by_region(&self, keys: Vec<Vec<u8>>) -> BTreeMap<u64, Vec<Vec<u8>>> {
-        let leaders = join_all(keys.iter().map(|key| insist(|| self.leader(key)))).await;
-        let mut groups: BTreeMap<u64, Vec<_>> = BTreeMap::new();
-        for (key, leader) in keys.into_iter().zip(leaders) {
-            groups.entry(leader.region.id).or_default().push(key);
+        let mut all = CheckSecondaryLocksResponse::default();
+        while let Some(answer) = checks.next().await {
+            if answer.locks.is_empty() {
+                return answer;
+            }
+            all.locks.extend(answer.locks);
         }
-        groups
+        all
+    }
+
+    /// Checks the sorted keys of a region, which may have split or changed its `leader` since.
+    async fn check_region(
+        &self,
+        leader: Leader,
+        start_version: u64,
+        keys: &[Bytes],
+    ) -> CheckSecondaryLocksResponse {
+        let (mut all, mut rest) = (CheckSecondaryLocksResponse::default(), keys);
+        let mut known = Some(leader);
+        while !rest.is_empty() {
+            let attempt = || self.check_first(known.take(), start_version, rest);
+            let (count, answer) = insist(attempt).await;
+            if answer.locks.len() < count {
+                return CheckSecondaryLocksResponse { locks: Vec::new(), ..answer };
+            }
+            all.locks.extend(answer.locks);
+            rest = &rest[count..];
+        }
+        all
     }
 
     /// Sends CheckSecondaryLocks to the region of the first key, for the keys that belong to this
     /// region, up to [`MAX_KEYS_PER_CALL`]. Returns the number of these keys and the response.
     async fn check_first(
         &self,
+        known: Option<Leader>,
         start_version: u64,
-        keys: &[Vec<u8>],
+        keys: &[Bytes],
     ) -> Result<(usize, CheckSecondaryLocksResponse), Status> {
-        let first = keys.first().map(Vec::as_slice).unwrap_or_default();
-        let Leader { store_id, context, region } = self.leader(first).await?;
-        let end = &region.end_key[..];
-        let keys = &keys[..keys.len().min(MAX_KEYS_PER_CALL)];
-        let count = keys.partition_point(|key| end.is_empty() || &encode(key)[..] < end);
-        let keys = keys[..count].iter().map(|key| key.clone().into()).collect();
-        let request = CheckSecondaryLocksRequest { context, keys, start_version };
-        let mut store = self.connection(store_id).await?;
-        let answer = store.kv_check_secondary_locks(request).await?.into_inner();
-        accept(answer.region_error.as_ref())?;
-        // A refusal has no locks either, which would mean that the transaction is rolled back.
-        if let Some(error) = answer.error {
-            return Err(Status::unavailable(error.abort));
-        }
-        Ok((count, answer))
+        let leader = match known {
+            Some(leader) => leader,
+            None => self.leader(&keys[0]).await?,
+        };
+        let count = leader.count_own(keys).min(MAX_KEYS_PER_CALL);
+        let keys = keys[..count].to_vec();
+        let request = CheckSecondaryLocksRequest { context: leader.context, keys, start_version };
+        let store = self.connections.for_transactions(leader.store_id)?;
+        Ok((count, accept_check(store.kv_check_secondary_locks(request).await?)?))
     }
 
-    /// Checks the sorted keys of a region, which may have split. Returns the answers, and true if the
-    /// last one lacks a lock and so decides the transaction.
-    async fn check_in_order(
-        &self,
-        start_version: u64,
-        keys: Vec<Vec<u8>>,
-    ) -> (Vec<CheckSecondaryLocksResponse>, bool) {
-        let (mut answers, mut rest) = (Vec::new(), &keys[..]);
-        while !rest.is_empty() {
-            let (count, answer) = insist(|| self.check_first(start_version, rest)).await;
-            let decides = answer.locks.len() < count;
-            answers.push(answer);
-            if decides {
-                return (answers, true);
-            }
-            rest = &rest[count..];
-        }
-        (answers, false)
+    /// Rolls back the one key of a request.
+    pub(super) async fn roll_back(&self, request: &BatchRollbackRequest) -> BatchRollbackResponse {
+        let key = request.keys.first().cloned().unwrap_or_default();
+        insist(|| async {
+            let Leader { store_id, context, .. } = self.leader(&key).await?;
+            let request = BatchRollbackRequest { context, ..request.clone() };
+            let store = self.connections.for_transactions(store_id)?;
+            let answer = store.kv_batch_rollback(request).await?;
+            accept(answer.region_error.as_ref()).map(|()| answer)
+        })
+        .await
     }
 
-    async fn roll_back_once(
-        &self,
-        start_version: u64,
-        key: &[u8],
-    ) -> Result<Option<KeyError>, Status> {
-        let Leader { store_id, context, .. } = self.leader(key).await?;
-        let keys = vec![key.to_vec().into()];
-        let request = BatchRollbackRequest { context, start_version, keys };
-        let mut store = self.connection(store_id).await?;
-        let answer = store.kv_batch_rollback(request).await?.into_inner();
-        accept(answer.region_error.as_ref())?;
-        Ok(answer.error)
-    }
-
-    async fn check_status_once(
+    /// Asks at the primary of a request.
+    pub(super) async fn check_txn_status(
         &self,
         request: &CheckTxnStatusRequest,
-    ) -> Result<CheckTxnStatusResponse, Status> {
-        let Leader { store_id, context, .. } = self.leader(&request.primary_key).await?;
-        let request = CheckTxnStatusRequest { context, ..request.clone() };
-        let mut store = self.connection(store_id).await?;
-        let answer = store.kv_check_txn_status(request).await?.into_inner();
-        accept(answer.region_error.as_ref())?;
-        Ok(answer)
+    ) -> CheckTxnStatusResponse {
+        insist(|| async {
+            let Leader { store_id, context, .. } = self.leader(&request.primary_key).await?;
+            let request = CheckTxnStatusRequest { context, ..request.clone() };
+            let store = self.connections.for_transactions(store_id)?;
+            let answer = store.kv_check_txn_status(request).await?;
+            accept(answer.region_error.as_ref()).map(|()| answer)
+        })
+        .await
     }
 
     /// Deletes the user's range `[start, end)`, one region after the other. An empty `end` means no
@@ -227,28 +202,30 @@ impl AllRegions {
     /// its answer.
     async fn delete_first(&self, start: &[u8], end: &[u8]) -> Result<(Region, String), Status> {
         let Leader { store_id, context, region } = self.leader(start).await?;
-        let mut store = connect(self.endpoint(store_id).await?, DELETE_RANGE_TIMEOUT);
+        let store = self.connections.for_deletion(store_id, DELETE_RANGE_TIMEOUT)?;
         let (start_key, end_key) = (start.to_vec().into(), end.to_vec().into());
         let request = DeleteRangeRequest { context, start_key, end_key, notify_only: false };
-        let answer = store.kv_delete_range(request).await?.into_inner();
+        let answer = store.kv_delete_range(request).await?;
         accept(answer.region_error.as_ref())?;
         Ok((region, answer.error))
     }
 }
 
-/// Returns a connection on which each call has this time `limit`. Its first call opens it.
-fn connect(endpoint: Endpoint, limit: Duration) -> Connection {
-    let channel = endpoint.connect_timeout(CONNECT_TIMEOUT).timeout(limit).connect_lazy();
-    TikvClient::new(channel).max_decoding_message_size(MAX_REQUEST_LEN)
-}
-
-fn away(error: &tonic::transport::Error) -> Status {
-    Status::unavailable(error.to_string())
-}
-
 /// Converts a region error to a status, so that the call is retried.
-fn accept(error: Option<&errorpb::Error>) -> Result<(), Status> {
+pub(super) fn accept(error: Option<&errorpb::Error>) -> Result<(), Status> {
     error.map_or(Ok(()), |error| Err(Status::unavailable(error.message.clone())))
+}
+
+/// Works like [`accept`] for a check of secondaries. Its refusal has no locks either, which would mean
+/// that the transaction is rolled back.
+pub(super) fn accept_check(
+    answer: CheckSecondaryLocksResponse,
+) -> Result<CheckSecondaryLocksResponse, Status> {
+    accept(answer.region_error.as_ref())?;
+    match answer.error {
+        Some(error) => Err(Status::unavailable(error.abort)),
+        None => Ok(answer),
+    }
 }
 
 /// Repeats a call until it succeeds. To stop, drop the future.
@@ -259,43 +236,5 @@ async fn insist<T, F: Future<Output = Result<T, Status>>>(mut ask: impl FnMut() 
             Err(status) => tracing::debug!(error = status.message(), "call to a region failed"),
         }
         sleep(RETRY_INTERVAL).await;
-    }
-}
-
-impl Elsewhere for AllRegions {
-    fn check_secondary_locks(
-        &self,
-        start_version: u64,
-        mut keys: Vec<Vec<u8>>,
-    ) -> Asking<Vec<CheckSecondaryLocksResponse>> {
-        let regions = self.clone();
-        Box::pin(async move {
-            keys.sort();
-            keys.dedup();
-            let groups = regions.by_region(keys).await.into_values();
-            let mut checks: FuturesUnordered<_> =
-                groups.map(|keys| regions.check_in_order(start_version, keys)).collect();
-            let mut answers = Vec::new();
-            while let Some((more, decides)) = checks.next().await {
-                answers.extend(more);
-                if decides {
-                    break;
-                }
-            }
-            Ok(answers)
-        })
-    }
-
-    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> Asking<()> {
-        let regions = self.clone();
-        Box::pin(async move {
-            let error = insist(|| regions.roll_back_once(start_version, &key)).await;
-            error.map_or(Ok(()), |error| Err(error.into()))
-        })
-    }
-
-    fn check_txn_status(&self, request: CheckTxnStatusRequest) -> Asking<CheckTxnStatusResponse> {
-        let regions = self.clone();
-        Box::pin(async move { Ok(insist(|| regions.check_status_once(&request)).await) })
     }
 }

@@ -22,19 +22,20 @@ use proto::kvrpcpb::{
     BatchGetRequest, BatchGetResponse, BatchRollbackRequest, BatchRollbackResponse,
     BufferBatchGetRequest, BufferBatchGetResponse, CheckSecondaryLocksRequest,
     CheckSecondaryLocksResponse, CheckTxnStatusRequest, CheckTxnStatusResponse, CleanupRequest,
-    CleanupResponse, CommitRequest, CommitResponse, DeleteRangeRequest, DeleteRangeResponse,
-    FlushRequest, FlushResponse, GcRequest, GcResponse, GetLockWaitInfoRequest,
-    GetLockWaitInfoResponse, GetRequest, GetResponse, MvccGetByKeyRequest, MvccGetByKeyResponse,
-    PessimisticLockRequest, PessimisticLockResponse, PessimisticRollbackRequest,
-    PessimisticRollbackResponse, PrewriteRequest, PrewriteResponse, RawBatchDeleteRequest,
-    RawBatchDeleteResponse, RawBatchGetRequest, RawBatchGetResponse, RawBatchPutRequest,
-    RawBatchPutResponse, RawBatchScanRequest, RawBatchScanResponse, RawCasRequest, RawCasResponse,
-    RawChecksumRequest, RawChecksumResponse, RawDeleteRangeRequest, RawDeleteRangeResponse,
-    RawDeleteRequest, RawDeleteResponse, RawGetKeyTtlRequest, RawGetKeyTtlResponse, RawGetRequest,
-    RawGetResponse, RawPutRequest, RawPutResponse, RawScanRequest, RawScanResponse,
-    ResolveLockRequest, ResolveLockResponse, ScanLockRequest, ScanLockResponse, ScanRequest,
-    ScanResponse, SplitRegionRequest, SplitRegionResponse, TxnHeartBeatRequest,
-    TxnHeartBeatResponse, UnsafeDestroyRangeRequest, UnsafeDestroyRangeResponse,
+    CleanupResponse, CommitRequest, CommitResponse, Context, DeleteRangeRequest,
+    DeleteRangeResponse, FlushRequest, FlushResponse, GcRequest, GcResponse,
+    GetLockWaitInfoRequest, GetLockWaitInfoResponse, GetRequest, GetResponse, MvccGetByKeyRequest,
+    MvccGetByKeyResponse, PessimisticLockRequest, PessimisticLockResponse,
+    PessimisticRollbackRequest, PessimisticRollbackResponse, PrewriteRequest, PrewriteResponse,
+    RawBatchDeleteRequest, RawBatchDeleteResponse, RawBatchGetRequest, RawBatchGetResponse,
+    RawBatchPutRequest, RawBatchPutResponse, RawBatchScanRequest, RawBatchScanResponse,
+    RawCasRequest, RawCasResponse, RawChecksumRequest, RawChecksumResponse, RawDeleteRangeRequest,
+    RawDeleteRangeResponse, RawDeleteRequest, RawDeleteResponse, RawGetKeyTtlRequest,
+    RawGetKeyTtlResponse, RawGetRequest, RawGetResponse, RawPutRequest, RawPutResponse,
+    RawScanRequest, RawScanResponse, ResolveLockRequest, ResolveLockResponse, ScanLockRequest,
+    ScanLockResponse, ScanRequest, ScanResponse, SplitRegionRequest, SplitRegionResponse,
+    TxnHeartBeatRequest, TxnHeartBeatResponse, UnsafeDestroyRangeRequest,
+    UnsafeDestroyRangeResponse,
 };
 use proto::tikvpb::batch_commands_request::request::Cmd;
 use proto::tikvpb::batch_commands_response::response::Cmd as Answered;
@@ -48,9 +49,11 @@ use standalone::{Error, Storage};
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::detours::of_detour;
 use super::measured::time_command;
 use super::portions;
 use super::regions::Regions;
+use super::remote_regions::AllRegions;
 use super::shortage::Refusal;
 use super::stages::Part;
 use super::tracked::{Skipping, Tracker, Writer};
@@ -186,6 +189,13 @@ impl<S: Storage> TxnService<S> {
             respond(result).map(Response::new).map_err(|error| status_of(&error))
         };
         self.serve(request, run).await
+    }
+
+    /// Returns access to all regions, if another store sends this question on a detour. The question
+    /// then ends when its sender no longer waits.
+    fn passes_on(&self, context: Option<&Context>) -> Option<&AllRegions> {
+        let regions = self.regions.as_deref()?;
+        regions.check(Some(&of_detour(context)?)).ok().map(|()| &regions.all)
     }
 
     /// Works like `answer`, but runs the handler to its end even if the client disconnects.
@@ -330,6 +340,9 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<BatchRollbackRequest>,
     ) -> Answer<BatchRollbackResponse> {
+        if let Some(regions) = self.passes_on(request.get_ref().context.as_ref()) {
+            return Ok(Response::new(regions.roll_back(request.get_ref()).await));
+        }
         let txn = self.writing(Writer::at(request.get_ref().start_version), Refusal::of_rollback);
         let client = Client::of(&request);
         self.write(Part::Recovery, request, |r| client.batch_rollback(txn, r)).await
@@ -368,6 +381,9 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<CheckTxnStatusRequest>,
     ) -> Answer<CheckTxnStatusResponse> {
+        if let Some(regions) = self.passes_on(request.get_ref().context.as_ref()) {
+            return Ok(Response::new(regions.check_txn_status(request.get_ref()).await));
+        }
         let (txn, client) = (self.txn.clone(), Client::of(&request));
         self.write(Part::Recovery, request, |r| client.check_txn_status(txn, r)).await
     }
@@ -376,6 +392,9 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<CheckSecondaryLocksRequest>,
     ) -> Answer<CheckSecondaryLocksResponse> {
+        if let Some(regions) = self.passes_on(request.get_ref().context.as_ref()) {
+            return Ok(Response::new(regions.check_secondary_locks(request.get_ref()).await));
+        }
         let (txn, client) = (self.txn.clone(), Client::of(&request));
         let check = |r| client.check_secondary_locks(txn, r);
         self.write(Part::Recovery, request, check).await.map(repeat_error)

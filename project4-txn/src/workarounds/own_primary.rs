@@ -4,13 +4,16 @@
 //!
 //! | call | why its sender may be wrong | the store first |
 //! |---|---|---|
-//! | ResolveLock | it has met an old pessimistic lock, and asked at an abandoned primary | asks the primary of each lock that it would roll back |
+//! | ResolveLock | it has met an old pessimistic lock, and asked at an abandoned primary | asks the primary of each lock of a pessimistic transaction that it would roll back |
 //! | BatchRollback of Rust | its commit has failed, but may have taken effect | rolls back the primary |
 //! | CheckSecondaryLocks of Go | it takes all locks for a commit, while a Rust owner can still roll back | lets the primary decide |
 //!
 //! The question to a primary ends its transaction, as a collector's does. It is a status check and
 //! not a rollback, because an async commit with all its locks may have been acknowledged. The store
 //! holds no latch while it asks, since the primary may be one of its own keys.
+//!
+//! An optimistic transaction never changes its primary, so every client has asked at the right key.
+//! Its locks are rolled back without a question, which would need a second store (R19).
 //!
 //! A ResolveLock that commits needs no question: a commit record is the outcome, on whichever key
 //! its sender has found it. The exception is a secondary whose `min_commit_ts` is above that commit.
@@ -57,8 +60,8 @@ struct Resolving {
 }
 
 impl<S: Storage> TxnApi<S> {
-    /// Works like [`TxnApi::kv_resolve_lock`], but a prewritten lock that the request would roll
-    /// back, or cannot commit, gets the outcome of its own primary. Each primary is asked once.
+    /// Works like [`TxnApi::kv_resolve_lock`], but a prewritten lock that the request may be wrong
+    /// about, or cannot commit, gets the outcome of its own primary. Each primary is asked once.
     ///
     /// # Errors
     /// Also `StaleCommand`, if a primary reports no outcome. Its locks then stay.
@@ -227,7 +230,9 @@ impl Resolving {
 /// Returns true if a request's outcome is not enough to resolve this lock.
 fn needs_its_primary(key: &[u8], lock: &Lock, claimed: TimeStamp) -> bool {
     let is_stuck = claimed < lock.min_commit_ts && lock.primary != key;
-    lock.kind != LockKind::Pessimistic && (claimed.is_zero() || is_stuck)
+    let may_have_changed_primary = !lock.for_update_ts.is_zero();
+    let is_in_doubt = if claimed.is_zero() { may_have_changed_primary } else { is_stuck };
+    lock.kind != LockKind::Pessimistic && is_in_doubt
 }
 
 /// Returns the commit timestamp in a status, zero for a rollback, or `None` if it says "alive".

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::io::{self, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
 /// The bytes that make a relay disturb a connection.
@@ -20,6 +20,8 @@ pub enum Fault {
     None,
     /// The first marker of each connection waits this long, with all bytes that follow.
     Stall(Duration),
+    /// Each marker waits this long, with all bytes that follow.
+    Delay(Duration),
     /// The marker arrives, but no further answer does. The connection breaks at the notification.
     /// This happens once, for all relays that share the value.
     LoseAnswer(Arc<Mutex<Option<Arc<Notify>>>>),
@@ -28,6 +30,7 @@ pub enum Fault {
 pub struct Relay {
     pub address: String,
     target: Arc<Mutex<Target>>,
+    is_frozen: watch::Sender<bool>,
 }
 
 struct Target {
@@ -42,13 +45,15 @@ impl Relay {
         let listener = TcpListener::bind(address).await.expect("the address is free");
         let address = listener.local_addr().expect("the listener has an address").to_string();
         let target = Arc::new(Mutex::new(Target { address: target.into(), connections: 0 }));
-        let relay = Relay { address, target: target.clone() };
+        let is_frozen = watch::Sender::new(false);
+        let relay = Relay { address, target: target.clone(), is_frozen: is_frozen.clone() };
         tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
                 let address = lock(&target).address.clone();
                 if let Ok(server) = TcpStream::connect(address).await {
                     lock(&target).connections += 1;
-                    tokio::spawn(forward(client, server, fault.clone()));
+                    let forwarding = forward(client, server, fault.clone());
+                    tokio::spawn(until_frozen(forwarding, is_frozen.subscribe()));
                 }
             }
         });
@@ -60,6 +65,11 @@ impl Relay {
         *lock(&self.target) = Target { address: address.into(), connections: 0 };
     }
 
+    /// Passes on no more bytes, on any connection.
+    pub fn freeze(&self) {
+        self.is_frozen.send_replace(true);
+    }
+
     /// Returns the number of connections since the relay was last pointed to a server.
     pub fn connections(&self) -> usize {
         lock(&self.target).connections
@@ -68,6 +78,17 @@ impl Relay {
 
 fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
     shared.lock().expect("no holder panics")
+}
+
+/// Stops `forwarding` when the relay freezes, and keeps its sockets open.
+async fn until_frozen(forwarding: impl Future, mut is_frozen: watch::Receiver<bool>) {
+    tokio::pin!(forwarding);
+    tokio::select! {
+        biased;
+        true = async { is_frozen.wait_for(|is_frozen| *is_frozen).await.is_ok() } => {}
+        _ = &mut forwarding => return,
+    }
+    std::future::pending().await
 }
 
 /// Forwards a connection in both directions, until one side closes it.
@@ -92,6 +113,7 @@ async fn forward(mut client: TcpStream, mut server: TcpStream, mut fault: Fault)
                     sleep(*time).await;
                     fault = Fault::None;
                 }
+                Fault::Delay(time) if has_marker => sleep(*time).await,
                 Fault::LoseAnswer(armed) if has_marker => {
                     if let Some(end) = lock(armed).take() {
                         return Ok(Some((seen.split_off(start), end)));

@@ -11,15 +11,11 @@ use proto::pdpb::{
     SplitRegionsResponse,
 };
 use standalone::keys::{TAIL_START, raw_key};
-use standalone::raw::MAX_KEY_LEN;
 
 use super::split::MAX_SPLIT;
 use super::{Cluster, refusal};
-use crate::raftstore::keys::{boundary_of, is_boundary};
+use crate::raftstore::keys::{boundary_of, check_boundary_len, is_boundary};
 use crate::scheduler::region::RegionInfo;
-
-/// The length of the longest key's encoding, which adds a byte to every eight.
-const MAX_BOUNDARY_LEN: usize = (MAX_KEY_LEN / 8 + 1) * 9;
 
 impl Cluster {
     /// Orders the splits of a request that have not happened yet.
@@ -68,11 +64,7 @@ impl Cluster {
             return Err(invalid(format!("{count} `split_keys`: give at most {MAX_SPLIT} at once")));
         }
         let boundary = |key: &Bytes| {
-            let len = key.len();
-            if len > MAX_BOUNDARY_LEN {
-                let text = format!("a split key has {len} bytes, the limit is {MAX_BOUNDARY_LEN}");
-                return Err(invalid(text));
-            }
+            check_boundary_len(key, self.is_raw_only()).map_err(|e| invalid(e.to_string()))?;
             if key[..] > TAIL_START[..] {
                 return Err(invalid(
                     "a split key is in the empty last region: use a lower one".into(),

@@ -30,7 +30,7 @@ macro_rules! ask {
     };
 }
 
-/// A store of a cluster asks even its own keys through the network.
+/// A store of a cluster asks even its own keys through its service.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_store_of_a_cluster_asks_the_primary_of_a_lock() {
     let cluster = Cluster::of(1, "info").await;
@@ -43,7 +43,13 @@ async fn a_store_of_a_cluster_asks_the_primary_of_a_lock() {
         let mut request = prewrite(mutation(Op::Put, &primary.into()), now().await);
         request.mutations.push(mutation(Op::Put, &secondary.into()));
         let secondaries = vec![secondary.into()];
-        let request = PrewriteRequest { use_async_commit, secondaries, ..request };
+        let request = PrewriteRequest {
+            use_async_commit,
+            secondaries,
+            for_update_ts: request.start_version,
+            pessimistic_actions: vec![0, 0],
+            ..request
+        };
         assert_eq!(ask!(cluster, go, kv_prewrite, request).errors, []);
         request.start_version
     };

@@ -33,6 +33,12 @@ fn write(key: &[u8], primary: &[u8]) -> PrewriteRequest {
     prewrite_under(primary, START, &[put(key, b"new")])
 }
 
+/// Turns a prewrite into that of a pessimistic transaction, which has not locked its keys before.
+fn pessimistic(request: PrewriteRequest) -> PrewriteRequest {
+    let pessimistic_actions = vec![0; request.mutations.len()];
+    PrewriteRequest { for_update_ts: START, pessimistic_actions, ..request }
+}
+
 /// Creates the prewrite of one key of an async commit. `keys` begins with the primary.
 fn write_async(key: &[u8], keys: &[&[u8]]) -> PrewriteRequest {
     let secondaries = keys[1..].iter().map(|key| key.to_vec().into()).collect();
@@ -67,7 +73,8 @@ impl World {
     fn change_primary(&mut self, secondary: &[u8]) {
         self.lock(go_lock(b"bob", b"alice", START)).unwrap();
         for key in [b"carol", secondary] {
-            self.prewrite(PrewriteRequest { min_commit_ts: START + 1, ..write(key, b"carol") });
+            let request = pessimistic(write(key, b"carol"));
+            self.prewrite(PrewriteRequest { min_commit_ts: START + 1, ..request });
         }
     }
 }

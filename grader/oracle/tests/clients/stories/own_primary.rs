@@ -5,7 +5,7 @@ use txn::{Error, Result};
 use txn_suite::harness::protocol::Fault;
 use txn_suite::harness::world::{prewrite_under, put, resolve, rollback};
 
-use super::{COMMIT, SOON, START, World, is_stale_command, write, write_async};
+use super::{COMMIT, SOON, START, World, is_stale_command, pessimistic, write, write_async};
 
 impl World {
     fn resolve(&mut self, key: &[u8], request: ResolveLockRequest) -> Result<()> {
@@ -47,9 +47,9 @@ fn a_resolve_gives_a_prewritten_lock_the_outcome_of_its_primary() {
 fn a_resolve_ends_an_undecided_transaction_at_its_primary() {
     for has_arrived in [true, false] {
         let mut world = World::new();
-        world.prewrite(write(b"bob", b"alice"));
+        world.prewrite(pessimistic(write(b"bob", b"alice")));
         if has_arrived {
-            world.prewrite(write(b"alice", b"alice"));
+            world.prewrite(pessimistic(write(b"alice", b"alice")));
         }
         world.resolve(b"bob", resolve(START, 0)).unwrap();
         assert_eq!(world.value(b"bob"), "absent");
@@ -65,7 +65,7 @@ fn a_resolve_does_not_undo_an_acknowledged_async_commit() {
     for first in keys {
         let mut world = World::new();
         for key in keys {
-            world.prewrite(write_async(key, &keys));
+            world.prewrite(pessimistic(write_async(key, &keys)));
         }
         for key in [first, b"alice", b"bob"] {
             world.resolve(key, resolve(START, 0)).unwrap();
@@ -85,12 +85,23 @@ fn a_lock_stays_while_its_primary_is_silent() {
 }
 
 #[test]
+fn the_rollback_of_an_optimistic_lock_needs_no_other_store() {
+    for request in rollbacks("bob") {
+        let mut world = World::new();
+        world.prewrite(write(b"bob", b"alice"));
+        world.set_delay_ms(5_000);
+        world.resolve(b"bob", request).unwrap();
+        assert_eq!(world.value(b"bob"), "absent");
+    }
+}
+
+#[test]
 fn a_resolve_of_ten_thousand_keys_asks_their_primary_once() {
     for (commit_ts, questions, value) in [(0, 1, "absent"), (COMMIT, 0, "new")] {
         let mut world = World::new();
         let key = |n| format!("b{n:04}").into_bytes();
         let puts: Vec<Mutation> = (0..10_000).map(|n| put(&key(n), b"new")).collect();
-        world.prewrite(prewrite_under(b"alice", START, &puts));
+        world.prewrite(pessimistic(prewrite_under(b"alice", START, &puts)));
         world.resolve(b"b", resolve(START, commit_ts)).unwrap();
         assert_eq!(world.questions(), questions);
         assert_eq!([0, 9_999].map(|n| world.value(&key(n))), [value, value]);

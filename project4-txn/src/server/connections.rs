@@ -1,0 +1,165 @@
+//! The connections from a store to all stores of its cluster.
+//!
+//! A store calls itself without the network. Its advertised address is for others, and may not work
+//! from inside a container. The addresses of the other stores come from the store's own record, so
+//! they are known while the scheduler is out of reach.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::time::Duration;
+
+use multiraft::raftstore::server::{Links, Pd, Stores};
+use proto::kvrpcpb::{
+    BatchRollbackRequest, BatchRollbackResponse, CheckSecondaryLocksRequest,
+    CheckSecondaryLocksResponse, CheckTxnStatusRequest, CheckTxnStatusResponse, DeleteRangeRequest,
+    DeleteRangeResponse,
+};
+use proto::tikvpb::tikv_client::TikvClient;
+use proto::tikvpb::tikv_server::Tikv;
+use standalone::server::net::OWN_AGENT;
+use standalone::server::{MAX_REQUEST_LEN, Stop, task};
+use tokio::time::{Instant, timeout};
+use tonic::metadata::MetadataValue;
+use tonic::transport::Channel;
+use tonic::{Request, Status};
+
+use crate::workarounds::Client;
+
+/// The time limit for a call about a transaction. Most callers give up earlier. For the others, a
+/// repeated call would only add to the load of a slow store.
+const TRANSACTION_CALL_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The time after which a new connection is opened. So one that hangs, or leads to an old address,
+/// needs no other detection.
+const RECONNECT_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Access to all stores. Clones share the connections.
+#[derive(Clone)]
+pub(super) struct Connections {
+    own_store_id: u64,
+    /// A strong reference would be a cycle, because the service makes these calls.
+    own_service: Arc<OnceLock<Weak<dyn Tikv>>>,
+    stores: Stores,
+    pd: Pd,
+    links: Links,
+    /// The connections for calls about transactions, and the times at which they were opened, by the
+    /// id of the store.
+    recent: Arc<Mutex<BTreeMap<u64, (Connection, Instant)>>>,
+}
+
+/// The way to one store. Its first call opens it.
+#[derive(Clone)]
+pub(super) struct Connection {
+    target: Target,
+    user_agent: &'static str,
+    call_timeout: Duration,
+}
+
+#[derive(Clone)]
+enum Target {
+    ThisStore(Weak<dyn Tikv>),
+    OtherStore(TikvClient<Channel>),
+}
+
+impl Connections {
+    /// Creates the connections of a store. No question crosses a link that the playground has cut.
+    pub(super) fn new(own_store_id: u64, stores: Stores, pd: Pd, links: Links) -> Self {
+        let own_service = Arc::default();
+        Connections { own_store_id, own_service, stores, pd, links, recent: Arc::default() }
+    }
+
+    /// Lets `service` answer the store's calls to itself, until `stop`.
+    pub(super) fn serve_own_calls(&self, service: impl Tikv, stop: Stop) {
+        let service: Arc<dyn Tikv> = Arc::new(service);
+        self.own_service.get_or_init(|| Arc::downgrade(&service));
+        tokio::spawn(task(async move {
+            stop.stopped().await;
+            drop(service);
+        }));
+    }
+
+    /// Returns the ids of the other stores.
+    pub(super) fn others(&self) -> Vec<u64> {
+        self.stores.others().into_keys().collect()
+    }
+
+    /// Returns a connection for calls about transactions. There can be many, so it is reused.
+    pub(super) fn for_transactions(&self, store_id: u64) -> Result<Connection, Status> {
+        if self.links.are_cut(self.own_store_id, store_id) {
+            return Err(Status::unavailable(format!("the link to store {store_id} is cut")));
+        }
+        // No code panics while it holds the mutex.
+        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        recent.retain(|_, (_, opened_at)| opened_at.elapsed() < RECONNECT_INTERVAL);
+        if let Some((connection, _)) = recent.get(&store_id) {
+            return Ok(connection.clone());
+        }
+        let connection = self.open(store_id, Client::STORE_AGENT, TRANSACTION_CALL_TIMEOUT)?;
+        recent.insert(store_id, (connection.clone(), Instant::now()));
+        Ok(connection)
+    }
+
+    /// Returns a new connection for the deletion of a range.
+    pub(super) fn for_deletion(
+        &self,
+        store_id: u64,
+        limit: Duration,
+    ) -> Result<Connection, Status> {
+        self.open(store_id, OWN_AGENT, limit)
+    }
+
+    fn open(
+        &self,
+        store_id: u64,
+        user_agent: &'static str,
+        call_timeout: Duration,
+    ) -> Result<Connection, Status> {
+        let unknown = || Status::unavailable(format!("store {store_id} is not known yet: retry"));
+        let target = if store_id == self.own_store_id {
+            Target::ThisStore(self.own_service.get().cloned().ok_or_else(unknown)?)
+        } else {
+            let address = self.stores.others().remove(&store_id).ok_or_else(unknown)?;
+            let endpoint = self.pd.endpoint(&address).and_then(|to| to.user_agent(user_agent));
+            let channel = endpoint.map_err(|e| Status::unavailable(e.to_string()))?.connect_lazy();
+            Target::OtherStore(TikvClient::new(channel).max_decoding_message_size(MAX_REQUEST_LEN))
+        };
+        Ok(Connection { target, user_agent, call_timeout })
+    }
+}
+
+macro_rules! calls {
+    ($($method:ident($request:ty) -> $response:ty;)+) => {
+        impl Connection {
+            $(pub(super) async fn $method(self, request: $request) -> Result<$response, Status> {
+                let call = async {
+                    match self.target {
+                        Target::OtherStore(mut store) => store.$method(request).await,
+                        Target::ThisStore(service) => {
+                            let service = service.upgrade().ok_or_else(stopping)?;
+                            service.$method(sent_by(self.user_agent, request)).await
+                        }
+                    }
+                };
+                let late = |_| Status::deadline_exceeded("the store has not answered in time");
+                Ok(timeout(self.call_timeout, call).await.map_err(late)??.into_inner())
+            })+
+        }
+    };
+}
+
+calls! {
+    kv_batch_rollback(BatchRollbackRequest) -> BatchRollbackResponse;
+    kv_check_secondary_locks(CheckSecondaryLocksRequest) -> CheckSecondaryLocksResponse;
+    kv_check_txn_status(CheckTxnStatusRequest) -> CheckTxnStatusResponse;
+    kv_delete_range(DeleteRangeRequest) -> DeleteRangeResponse;
+}
+
+fn stopping() -> Status {
+    Status::unavailable("the store is going down")
+}
+
+fn sent_by<T>(user_agent: &'static str, message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.metadata_mut().insert("user-agent", MetadataValue::from_static(user_agent));
+    request
+}

@@ -1,0 +1,143 @@
+//! A store's questions about a transaction, which take a detour if the direct way is silent.
+//!
+//! Clients may reach every store while the link between two stores is cut, or the link from one of
+//! them to the scheduler. A lock would then stay for the whole cut, because its store cannot ask its
+//! primary (R19). So after a moment without an answer, the store also sends the question to another
+//! store, which looks up the region and asks its leader. The first answer counts. Each question may
+//! arrive twice, as it does after any retry.
+//!
+//! A store that is asked in this way takes no detour itself, so a question cannot go round in a
+//! circle.
+
+use std::future::{Future, pending};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use proto::kvrpcpb::{
+    BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse,
+    CheckTxnStatusRequest, CheckTxnStatusResponse, Context,
+};
+use proto::metapb::Peer;
+use tokio::time::sleep;
+use tonic::Status;
+
+use super::connections::Connection;
+use super::remote_regions::{AllRegions, accept, accept_check};
+use crate::api::{Asking, Elsewhere};
+
+/// The wait before the first detour, and between it and the second. Both must fit into the second
+/// that `api/finish.rs` waits. The second one is needed because the first may lead over the cut link.
+const DETOUR_DELAY: Duration = Duration::from_millis(300);
+
+/// The id that a question on a detour names as its store. No store has it, so one that does not know
+/// about detours refuses the question.
+const ANY_STORE_ID: u64 = u64::MAX;
+
+/// Returns the context without its store, if it is that of a question on a detour.
+pub(super) fn of_detour(context: Option<&Context>) -> Option<Context> {
+    let context = context.filter(|it| it.peer.is_some_and(|peer| peer.store_id == ANY_STORE_ID))?;
+    Some(Context { peer: None, ..context.clone() })
+}
+
+/// Access to all regions, directly and through other stores.
+#[derive(Clone)]
+pub(super) struct Detours {
+    regions: AllRegions,
+    /// Makes the other stores take turns, since some may be down.
+    questions: Arc<AtomicUsize>,
+}
+
+impl Detours {
+    pub(super) fn new(regions: AllRegions) -> Self {
+        Detours { regions, questions: Arc::default() }
+    }
+
+    /// Returns the first answer of the `direct` way, and of two calls `through` other stores.
+    async fn first_answer<T, F: Future<Output = Result<T, Status>>>(
+        &self,
+        direct: impl Future<Output = T>,
+        through: impl Fn(Connection, Option<Context>) -> F,
+    ) -> T {
+        let turn = self.questions.fetch_add(1, Ordering::Relaxed);
+        let detour = async |number: u8| {
+            sleep(DETOUR_DELAY * number.into()).await;
+            if let Some(store) = self.other_store(turn.wrapping_add(number.into())) {
+                match through(store, Some(self.context())).await {
+                    Ok(answer) => return answer,
+                    Err(status) => tracing::debug!(error = status.message(), "a detour failed"),
+                }
+            }
+            pending().await
+        };
+        tokio::select! {
+            answer = direct => answer,
+            answer = detour(1) => answer,
+            answer = detour(2) => answer,
+        }
+    }
+
+    fn other_store(&self, turn: usize) -> Option<Connection> {
+        let others = self.regions.connections.others();
+        let store_id = others[turn.checked_rem(others.len())?];
+        self.regions.connections.for_transactions(store_id).ok()
+    }
+
+    fn context(&self) -> Context {
+        let peer = Some(Peer { store_id: ANY_STORE_ID, ..Default::default() });
+        Context { peer, cluster_id: self.regions.pd.cluster(), ..Default::default() }
+    }
+}
+
+impl Elsewhere for Detours {
+    fn check_secondary_locks(
+        &self,
+        start_version: u64,
+        keys: Vec<Vec<u8>>,
+    ) -> Asking<Vec<CheckSecondaryLocksResponse>> {
+        let this = self.clone();
+        let keys = keys.into_iter().map(Into::into).collect();
+        let request = CheckSecondaryLocksRequest { context: None, keys, start_version };
+        Box::pin(async move {
+            let through = |store: Connection, context| {
+                let request = CheckSecondaryLocksRequest { context, ..request.clone() };
+                async {
+                    let answer = store.kv_check_secondary_locks(request).await?;
+                    accept_check(answer)
+                }
+            };
+            let direct = this.regions.check_secondary_locks(&request);
+            Ok(vec![this.first_answer(direct, through).await])
+        })
+    }
+
+    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> Asking<()> {
+        let this = self.clone();
+        let request = BatchRollbackRequest { context: None, start_version, keys: vec![key.into()] };
+        Box::pin(async move {
+            let through = |store: Connection, context| {
+                let request = BatchRollbackRequest { context, ..request.clone() };
+                async {
+                    let answer = store.kv_batch_rollback(request).await?;
+                    accept(answer.region_error.as_ref()).map(|()| answer)
+                }
+            };
+            let answer = this.first_answer(this.regions.roll_back(&request), through).await;
+            answer.error.map_or(Ok(()), |error| Err(error.into()))
+        })
+    }
+
+    fn check_txn_status(&self, request: CheckTxnStatusRequest) -> Asking<CheckTxnStatusResponse> {
+        let this = self.clone();
+        Box::pin(async move {
+            let through = |store: Connection, context| {
+                let request = CheckTxnStatusRequest { context, ..request.clone() };
+                async {
+                    let answer = store.kv_check_txn_status(request).await?;
+                    accept(answer.region_error.as_ref()).map(|()| answer)
+                }
+            };
+            Ok(this.first_answer(this.regions.check_txn_status(&request), through).await)
+        })
+    }
+}
