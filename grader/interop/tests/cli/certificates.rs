@@ -1,4 +1,5 @@
-//! A certificate near its end shows in the log, in `health`, in the metrics and on the dashboard.
+//! A certificate near its end shows in the log, in `health`, in the metrics and on the dashboard. A
+//! refused one shows in the log.
 
 use std::process::Command;
 use std::time::{Duration, SystemTime};
@@ -37,6 +38,14 @@ fn only_a_certificate_near_its_end_is_reported() {
     ctl.arg("health");
     block_until("a healthy cluster", || ctl.output().unwrap().status.success());
     let health = String::from_utf8(ctl.output().unwrap().stdout).unwrap();
+    authority.sign_with("old", |p| p.not_after = rcgen::date_time_ymd(2001, 1, 1));
+    // The command tries several times.
+    assert!(
+        !tinykv(&format!("ctl --pd={pd}"), "old").arg("health").output().unwrap().status.success()
+    );
+    let said = scheduler.said();
+    let refusals: Vec<_> = said.lines().filter(|line| line.contains("TLS handshake")).collect();
+    assert!(matches!(refusals[..], [line] if line.contains("certificate expired")), "{said}");
     // The authority ends before the far certificate.
     let of_authority = rcgen::CertificateParams::default().not_after.unix_timestamp().to_string();
     for (server, is_near) in [(&scheduler, true), (&near, true), (&far, false)] {

@@ -150,6 +150,17 @@ async fn a_cluster_works_with_encrypted_connections_only() {
     scheduler.shutdown().await;
 }
 
+/// The kernel of a frozen machine may still accept connections.
+#[tokio::test]
+async fn a_handshake_without_an_answer_ends() {
+    let frozen = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
+    let address = frozen.local_addr().expect("it listens").to_string();
+    let security = Authority::new().security("store");
+    let endpoint = raftkv::server::endpoint(&address, &security).expect("it is valid");
+    let connecting = timeout(Duration::from_secs(60), endpoint.connect());
+    connecting.await.expect("the wait ends").expect_err("there is no server");
+}
+
 /// A certificate from `openssl x509 -req` without extensions, which `rcgen` cannot create.
 const VERSION_1: &str = "-----BEGIN CERTIFICATE-----
 MIIBIjCByAIUNxr/aN7UdkR8zKTBLHzsAIQm9UwwCgYIKoZIzj0EAwIwFDESMBAG
@@ -178,7 +189,13 @@ fn unusable_certificates_are_named() {
     };
     let block = |label: &str| format!("-----BEGIN {label}-----\nAAAA\n-----END {label}-----\n");
     let older_format = block("RSA PRIVATE KEY").replace("AAAA", "Proc-Type: 4,ENCRYPTED\n\nAAAA");
+    let cut_off = |name| {
+        let whole = fs::read_to_string(authority.path(name)).expect("it was just written");
+        file(&format!("cut-{name}"), &format!("{whole}{}", &whole[..200]))
+    };
     let cases = [
+        ("`cacert`", cut_off("ca.pem"), "is cut off or damaged"),
+        ("`cert`", cut_off("one.pem"), "is cut off or damaged"),
         ("`cert`", "/nowhere.pem".into(), "it cannot be read"),
         ("`cacert`", file("text", "no certificate"), "it is not a PEM file"),
         ("`cacert`", authority.path("one.key"), "it contains no certificate"),

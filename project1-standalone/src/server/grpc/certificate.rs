@@ -12,13 +12,18 @@ use webpki::{ALL_VERIFICATION_ALGS, EndEntityCert, Error, KeyUsage, anchor_from_
 /// The kinds of keys that the library can use.
 const SUPPORTED_KEY_KINDS: &str = "RSA with 2048 to 4096 bits, P-256, P-384 or Ed25519";
 
+/// Returns the certificates in a PEM file. A damaged one after the first is an error, too.
+fn read_all(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
+    let all: Result<_, _> = CertificateDer::pem_slice_iter(pem).collect();
+    all.map_err(|_| "a certificate in it is cut off or damaged: copy the file again".into())
+}
+
 /// Checks that a PEM file has the certificate of an authority.
 ///
 /// # Errors
 /// This and the next two functions return the flaw, as a sentence about the file.
 pub(super) fn check_authority(pem: &[u8]) -> Result<(), String> {
-    let mut certificates = CertificateDer::pem_slice_iter(pem).flatten();
-    if certificates.any(|certificate| anchor_from_trusted_cert(&certificate).is_ok()) {
+    if read_all(pem)?.iter().any(|certificate| anchor_from_trusted_cert(certificate).is_ok()) {
         return Ok(());
     }
     Err("it contains no certificate".into())
@@ -26,8 +31,9 @@ pub(super) fn check_authority(pem: &[u8]) -> Result<(), String> {
 
 /// Checks that a PEM file begins with a certificate that the library can read.
 pub(super) fn check_certificate(pem: &[u8]) -> Result<(), String> {
-    let own = CertificateDer::from_pem_slice(pem).map_err(|_| "it contains no certificate")?;
-    EndEntityCert::try_from(&own).map(drop).map_err(|error| match error {
+    let chain = read_all(pem)?;
+    let own = chain.first().ok_or("it contains no certificate")?;
+    EndEntityCert::try_from(own).map(drop).map_err(|error| match error {
         Error::UnsupportedCertVersion => {
             "it has no extensions (X.509 version 1), and so names no address: sign it with \
              `-copy_extensions copy`"

@@ -18,6 +18,8 @@ mod budget;
 #[cfg(feature = "tls")]
 mod certificate;
 pub mod expiry;
+#[cfg(feature = "tls")]
+mod handshake;
 mod health;
 pub mod net;
 mod pairs;

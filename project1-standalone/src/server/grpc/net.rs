@@ -5,8 +5,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
-use futures_util::{StreamExt as _, TryStreamExt as _};
 use proto::health::health_server::HealthServer;
 use tokio::net::TcpListener;
 use tonic::body::Body;
@@ -17,7 +17,6 @@ use tower::util::BoxCloneService;
 
 use super::admission::Admission;
 use super::health::{HealthService, about_health};
-use super::security::protect;
 use super::socket::IDLE_TIMEOUT;
 pub use super::socket::Socket;
 use super::unserved::Named;
@@ -150,15 +149,12 @@ impl Listener {
         let health = HealthServer::new(HealthService::new(stop.clone()));
         let service = ServiceRouter { takes: about_health, first: health, second: service };
         let service = TimeLimit::new(Named::new(Admission(service), addr));
-        let incoming = TcpIncoming::from(self.socket).with_nodelay(Some(true)).then(pause_on_error);
-        let incoming = incoming.map_ok(Socket::new);
+        let incoming = TcpIncoming::from(self.socket).with_nodelay(Some(true));
+        let incoming = self.security.protect(incoming.filter_map(pause_on_error).boxed());
+        let incoming = incoming.map(Ok::<_, Infallible>);
         self.security.warn_if_open(addr);
         super::expiry::watch(self.security.end());
-        let server = match protect(Server::builder(), &self.security) {
-            Ok(server) => server,
-            Err(error) => return tracing::error!(%addr, %error, "the certificates cannot be used"),
-        };
-        let serving = server
+        let serving = Server::builder()
             .accept_http1(false)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
@@ -199,7 +195,7 @@ fn can_be_dialed(address: &str) -> bool {
 
 /// Delays the next `accept` after a failure. Without a free file descriptor, the connection stays
 /// in the socket's queue, so the server would fail again at once and use a whole core.
-async fn pause_on_error<T>(accepted: io::Result<T>) -> io::Result<T> {
+async fn pause_on_error<T>(accepted: io::Result<T>) -> Option<T> {
     use io::ErrorKind::{ConnectionAborted, ConnectionReset};
     if let Err(error) = &accepted
         && !matches!(error.kind(), ConnectionAborted | ConnectionReset)
@@ -207,5 +203,5 @@ async fn pause_on_error<T>(accepted: io::Result<T>) -> io::Result<T> {
         tracing::warn!(%error, "cannot accept a connection: close clients, or raise `ulimit -n`");
         tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
     }
-    accepted
+    accepted.ok()
 }

@@ -11,9 +11,11 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
 
-use tonic::transport::{Error, Server};
+use futures_util::StreamExt as _;
+use futures_util::stream::BoxStream;
+use tokio::net::TcpStream;
 
-use crate::server::with_causes;
+use super::socket::Socket;
 
 /// The end of each error about the files.
 const CERTIFICATE_ADVICE: &str = "See \"Encrypted connections\" in docs/src/clients.md for the \
@@ -92,7 +94,9 @@ impl SecurityFlags {
         let [ca, cert, key] = given.map(|(flag, path)| File::read(flag, path.as_deref()));
         let read = || {
             let security = Security(Some(Arc::new(Pem { ca: ca?, cert: cert?, key: key? })));
-            security.check().map(|()| security)
+            #[cfg(feature = "tls")]
+            security.check()?;
+            Ok::<_, String>(security)
         };
         read().map_err(|flaw| format!("{flaw}. {CERTIFICATE_ADVICE}"))
     }
@@ -179,36 +183,38 @@ impl Security {
     }
 
     /// Checks that each file can be used, and that the key belongs to the certificate.
+    #[cfg(feature = "tls")]
     fn check(&self) -> Result<(), String> {
-        let Some(pem) = self.0.as_deref() else { return Ok(()) };
-        #[cfg(feature = "tls")]
-        {
-            use super::certificate::{check_authority, check_certificate, check_key};
-            check_authority(&pem.ca.bytes).map_err(|flaw| pem.ca.flaw(flaw))?;
-            check_certificate(&pem.cert.bytes).map_err(|flaw| pem.cert.flaw(flaw))?;
-            check_key(&pem.key.bytes).map_err(|flaw| pem.key.flaw(flaw))?;
-        }
-        protect(Server::builder(), self).map(drop).map_err(|error| {
-            let (cert, causes) = (pem.cert.path.display(), with_causes(&error));
-            pem.key.flaw(format!("it does not fit the certificate in {cert} ({causes})"))
+        use super::certificate::{check_authority, check_certificate, check_key};
+        let (Some(pem), Some(files)) = (self.0.as_deref(), self.files()) else { return Ok(()) };
+        check_authority(&pem.ca.bytes).map_err(|flaw| pem.ca.flaw(flaw))?;
+        check_certificate(&pem.cert.bytes).map_err(|flaw| pem.cert.flaw(flaw))?;
+        check_key(&pem.key.bytes).map_err(|flaw| pem.key.flaw(flaw))?;
+        super::handshake::Handshakes::new(files).map(drop).map_err(|error| {
+            let cert = pem.cert.path.display();
+            pem.key.flaw(format!("it does not fit the certificate in {cert} ({error})"))
         })
     }
-}
 
-/// Adds the encryption to a server.
-///
-/// # Errors
-/// The certificate and the key do not belong together, or a file has no certificate or key.
-#[cfg(feature = "tls")]
-pub(super) fn protect(server: Server, security: &Security) -> Result<Server, Error> {
-    use tonic::transport::{Certificate, Identity, ServerTlsConfig};
-    let Some([ca, cert, key]) = security.files() else { return Ok(server) };
-    let (authority, identity) = (Certificate::from_pem(ca), Identity::from_pem(cert, key));
-    server.tls_config(ServerTlsConfig::new().identity(identity).client_ca_root(authority))
-}
-
-#[cfg(not(feature = "tls"))]
-#[expect(clippy::unnecessary_wraps)] // as with the feature
-pub(super) fn protect(server: Server, _: &Security) -> Result<Server, Error> {
-    Ok(server)
+    /// Returns the connections of a listener, once they are encrypted. Handshakes run side by side.
+    pub(super) fn protect(
+        &self,
+        incoming: BoxStream<'static, TcpStream>,
+    ) -> BoxStream<'static, Socket> {
+        match self.files() {
+            #[cfg(feature = "tls")]
+            Some(files) => {
+                let handshakes = super::handshake::Handshakes::new(files);
+                let handshakes = Arc::new(handshakes.expect("`read` has checked the files"));
+                let accept = move |stream| {
+                    let handshakes = handshakes.clone();
+                    tokio::spawn(async move { handshakes.accept(stream).await })
+                };
+                // The limit on open files bounds their number.
+                let ended = incoming.map(accept).buffer_unordered(usize::MAX);
+                ended.filter_map(async |socket| socket.ok().flatten()).boxed()
+            }
+            _ => incoming.map(Socket::new).boxed(),
+        }
+    }
 }

@@ -11,22 +11,26 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep};
 use tonic::transport::server::Connected;
 
 use super::budget::Budget;
 
-/// The time that a new connection has for its first byte.
-const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time that a new connection has for its first byte, or for TLS's handshake.
+pub(super) const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The interval of the later checks. A connection ends after a whole interval without a byte in
 /// either direction.
 pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(45);
 
+/// A connection, encrypted or not.
+trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
 /// An accepted connection. A read fails if the connection has been silent for too long.
 pub struct Socket {
-    stream: TcpStream,
+    stream: Box<dyn Stream>,
     next_check: Pin<Box<Sleep>>,
     /// True if bytes have arrived. Before that, our own greeting is not a sign of life.
     has_received_bytes: bool,
@@ -36,7 +40,8 @@ pub struct Socket {
 
 impl Socket {
     /// Wraps a connection that was just accepted. Call this on a tokio runtime.
-    pub fn new(stream: TcpStream) -> Socket {
+    pub fn new(stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> Socket {
+        let stream = Box::new(stream);
         let next_check = Box::pin(sleep(FIRST_BYTE_TIMEOUT));
         Socket { stream, next_check, has_received_bytes: false, was_active: false }
     }
