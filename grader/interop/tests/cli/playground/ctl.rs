@@ -1,6 +1,7 @@
 //! Tests `tinykv ctl` with the real binary.
 
 use interop::wait::block_until;
+use standalone::raw::MAX_KEY_LEN;
 use tempfile::TempDir;
 
 use super::running::{Playground, tinykv};
@@ -48,6 +49,29 @@ fn each_command_says_what_it_found_or_did() {
         playground.says(&["region", &id]).contains(&format!("on store {follower} leads"))
     });
     assert!(playground.says(&["tso"]).contains(" ms since 1970"));
+}
+
+#[test]
+fn a_key_above_the_limit_is_refused_at_once() {
+    let (longest, too_long) = ("k".repeat(MAX_KEY_LEN), "k".repeat(MAX_KEY_LEN + 1));
+    let raw = ["split KEY", "get KEY"];
+    let mixed = [raw[0], raw[1], "txn begin\ntxn put KEY 1\ntxn commit"];
+    for (flags, scripts) in [(&["--memory"][..], &mixed[..]), (&["--memory", "--raw-only"], &raw)] {
+        let playground = Playground::start_with(flags);
+        playground.wait_for_copies();
+        for script in scripts {
+            let refused = playground.script(&script.replace("KEY", &too_long));
+            let said = String::from_utf8_lossy(&refused.stderr);
+            let limit = "the key has 8193 bytes, the limit is 8192: use a shorter key\n";
+            assert!(said.ends_with(limit) && !said.contains("gave up"), "{script}: {said}");
+            let served = playground.script(&script.replace("KEY", &longest));
+            assert!(served.status.success(), "{script}: {served:?}");
+        }
+        // Both sides of the longest boundary work.
+        playground.insist(&["health"]);
+        playground.says(&["put", "z", "1"]);
+        assert_eq!(playground.says(&["scan"]), "z = 1\n");
+    }
 }
 
 #[test]

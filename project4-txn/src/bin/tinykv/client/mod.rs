@@ -361,6 +361,10 @@ impl Client {
             }
             return Attempt::Elsewhere;
         }
+        // This is how a store sends any final refusal that has no other place.
+        if error.raft_entry_too_large.is_some() {
+            return Attempt::Refused(error.message.clone());
+        }
         if error.store_not_match.is_some() {
             // The store's name may be right by now, but only a new connection resolves it again.
             let mut map = self.map();

@@ -19,7 +19,7 @@ use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use multiraft::raftstore::keys;
-use proto::kvrpcpb::{KeyError, LockInfo, ScanRequest};
+use proto::kvrpcpb::{KeyError, LockInfo, ResolveLockResponse, ScanRequest};
 use tokio::time::{Instant, sleep_until};
 use txn::TimeStamp;
 use txn::client::{self as decider, Answer, Config, Effect, Key, Outcome, Response};
@@ -33,8 +33,8 @@ use crate::show::show;
 /// seconds, which is longer than a lock lives.
 const MAX_ATTEMPTS: u32 = 24;
 
-/// The time limit for one call. After that, nothing new is sent, and requests on their way complete
-/// or fail.
+/// The time limit for one call that makes no progress. After that, nothing new is sent, and requests
+/// on their way complete or fail.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The maximum size of a transaction's keys and values, in bytes. Its locks are never renewed, so
@@ -78,6 +78,8 @@ pub struct Txn {
     clock_origin: Instant,
     /// The requests without an answer.
     pending_requests: FuturesUnordered<BoxFuture<'static, (u64, Result<Answer, String>)>>,
+    /// The end of the current call's time. Each resolved lock moves it.
+    deadline: Instant,
     /// The last obstacle. `None` if a store has since answered without one.
     obstacle: Option<Obstacle>,
 }
@@ -86,6 +88,8 @@ pub struct Txn {
 enum Obstacle {
     Lock(LockInfo),
     NoAnswer(String),
+    /// A store has refused a prewrite for a reason other than a conflict. The outcome has its text.
+    Refusal,
 }
 
 /// The timestamps of a committed transaction.
@@ -116,6 +120,7 @@ impl Txn {
             writes: BTreeMap::new(),
             clock_origin: Instant::now(),
             pending_requests: FuturesUnordered::new(),
+            deadline: Instant::now(),
             obstacle: None,
         };
         txn.decider.begin(0);
@@ -296,9 +301,9 @@ impl Txn {
     /// Finishes the rest of a commit or a rollback. Otherwise, other clients would have to resolve
     /// the remaining locks, after a status check.
     async fn finish(mut self) {
-        let end = Instant::now() + CALL_TIMEOUT;
+        self.deadline = Instant::now() + CALL_TIMEOUT;
         while self.decider.is_busy() {
-            self.carry_out(end);
+            self.carry_out();
             if !self.step().await {
                 break;
             }
@@ -311,10 +316,10 @@ impl Txn {
 
     /// Runs the current call and returns its outcome.
     async fn outcome(&mut self) -> Outcome {
-        let end = Instant::now() + CALL_TIMEOUT;
+        self.deadline = Instant::now() + CALL_TIMEOUT;
         self.obstacle = None;
         loop {
-            if let Some(outcome) = self.carry_out(end) {
+            if let Some(outcome) = self.carry_out() {
                 return outcome;
             }
             if !self.step().await {
@@ -324,11 +329,11 @@ impl Txn {
     }
 
     /// Starts the requests of the client. Returns the outcome of the call if it has ended.
-    fn carry_out(&mut self, end: Instant) -> Option<Outcome> {
+    fn carry_out(&mut self) -> Option<Outcome> {
         let mut done = None;
         for effect in self.decider.take_effects() {
             let shared = self.shared.clone();
-            let late = Instant::now() >= end;
+            let late = Instant::now() >= self.deadline;
             let (id, answer): (u64, BoxFuture<'static, Result<Answer, String>>) = match effect {
                 Effect::Done(outcome) => {
                     done = Some(outcome);
@@ -406,21 +411,15 @@ impl Txn {
             }
         };
         if let Answer::Response(response) = &answer {
-            let lock = match &**response {
-                Response::BatchGet(answer) => {
-                    let errors = answer.pairs.iter().filter_map(|pair| pair.error.as_ref());
-                    errors.chain(&answer.error).find_map(|error| error.locked.clone())
+            match &**response {
+                Response::ResolveLock(done) if *done == ResolveLockResponse::default() => {
+                    self.deadline = Instant::now() + CALL_TIMEOUT;
+                    self.obstacle = None;
                 }
-                // Any error except a lock ends the transaction.
-                Response::Prewrite(answer) if answer.errors.iter().all(|e| e.locked.is_some()) => {
-                    answer.errors.iter().find_map(|error| error.locked.clone())
-                }
-                // These answers are about a lock. The lock stays the obstacle until its key can be
-                // read or written.
-                Response::CheckTxnStatus(_) | Response::ResolveLock(_) => return answer,
-                _ => None,
-            };
-            self.obstacle = lock.map(Obstacle::Lock);
+                // The lock stays the obstacle until it is resolved.
+                Response::CheckTxnStatus(_) | Response::ResolveLock(_) => {}
+                other => self.obstacle = obstacle_in(other),
+            }
         }
         answer
     }
@@ -428,7 +427,7 @@ impl Txn {
     /// Converts an unexpected outcome to an error with its reason.
     fn failed(&self, outcome: Outcome) -> Failed {
         let why = |why: String| match &self.obstacle {
-            None => why,
+            None | Some(Obstacle::Refusal) => why,
             Some(Obstacle::NoAnswer(last)) => format!("{why}; the last error: {last}"),
             Some(Obstacle::Lock(lock)) => still_locked(lock),
         };
@@ -445,6 +444,25 @@ impl Drop for Txn {
     fn drop(&mut self) {
         self.shared.holds().end(self.start);
     }
+}
+
+/// Returns the lock or the refusal in the answer to a read or a prewrite.
+fn obstacle_in(response: &Response) -> Option<Obstacle> {
+    let lock = match response {
+        Response::BatchGet(answer) => {
+            let errors = answer.pairs.iter().filter_map(|pair| pair.error.as_ref());
+            errors.chain(&answer.error).find_map(|error| error.locked.clone())
+        }
+        Response::Prewrite(answer) if answer.errors.iter().any(|e| !e.abort.is_empty()) => {
+            return Some(Obstacle::Refusal);
+        }
+        // Any error except a lock ends the transaction.
+        Response::Prewrite(answer) if answer.errors.iter().all(|e| e.locked.is_some()) => {
+            answer.errors.iter().find_map(|error| error.locked.clone())
+        }
+        _ => None,
+    };
+    lock.map(Obstacle::Lock)
 }
 
 /// Describes a lock that did not go away in time.
