@@ -32,9 +32,14 @@ impl Handshakes {
     pub(super) fn new([ca, cert, key]: [&[u8]; 3]) -> Result<Self, Box<dyn std::error::Error>> {
         let mut authorities = RootCertStore::empty();
         authorities.add_parsable_certificates(CertificateDer::pem_slice_iter(ca).flatten());
-        let verifier = WebPkiClientVerifier::builder(authorities.into()).build()?;
+        #[expect(deprecated, reason = "our tonic uses ring too, which builds without C++")]
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let verifier =
+            WebPkiClientVerifier::builder_with_provider(authorities.into(), Arc::clone(&provider))
+                .build()?;
         let chain = CertificateDer::pem_slice_iter(cert).collect::<Result<_, _>>()?;
-        let mut config = ServerConfig::builder()
+        let mut config = ServerConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()?
             .with_client_cert_verifier(verifier)
             .with_single_cert(chain, PrivateKeyDer::from_pem_slice(key)?)?;
         config.alpn_protocols = vec![b"h2".to_vec()];
