@@ -51,6 +51,7 @@ pub mod raw;
 #[cfg(feature = "server")]
 pub mod server;
 pub mod storage;
+pub mod turns;
 
 pub use error::{Error, Result};
 pub use storage::{MemStorage, Modify, StandaloneStorage, Storage, StorageReader};

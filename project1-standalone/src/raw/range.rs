@@ -10,8 +10,8 @@ impl<S: Storage> RawApi<S> {
     /// Removes every key in `[start_key, end_key)`. An empty `end_key` means the end of the region.
     /// The range must start in the region, and is cut at the region's end.
     ///
-    /// The call takes no latches, because it does not know its keys. So it is not linearizable with
-    /// a compare-and-swap inside the range. TiKV has the same limitation.
+    /// The call takes no latches, because it does not know its keys. A server keeps it apart from
+    /// a compare-and-swap inside the range, with [turns](crate::turns).
     pub async fn raw_delete_range(
         &self,
         request: RawDeleteRangeRequest,

@@ -22,6 +22,9 @@
 //! disk. If the call were dropped then, its latches would be free before the batch is visible. The
 //! next compare-and-swap would read the old value and overwrite a swap that it never saw. So every
 //! write runs to its end in its own task, even if no client waits for it.
+//!
+//! Before any latch, each write takes a [turn](crate::turns), so that a swap cannot undo a put or a
+//! deletion that runs beside it.
 
 use prost::Message;
 use proto::kvrpcpb::{
@@ -46,6 +49,7 @@ use super::{
 };
 use crate::keys::TAIL_START;
 use crate::raw::{self, MAX_KEY_LEN, RawApi, respond};
+use crate::turns::{Kind, Span, Turns};
 use crate::{Error, Result, Storage};
 
 /// The largest request that the server accepts, in bytes (64 MiB). gRPC's default of 4 MiB is too
@@ -56,19 +60,20 @@ pub const MAX_REQUEST_LEN: usize = 64 << 20;
 /// UNIMPLEMENTED. Clones share all state.
 pub struct TikvService<S> {
     raw: RawApi<S>,
+    turns: Turns,
     stop: Stop,
 }
 
 impl<S> Clone for TikvService<S> {
     fn clone(&self) -> Self {
-        TikvService { raw: self.raw.clone(), stop: self.stop.clone() }
+        TikvService { raw: self.raw.clone(), turns: self.turns.clone(), stop: self.stop.clone() }
     }
 }
 
 impl<S: Storage> TikvService<S> {
     /// Creates the service of these handlers. Its streams end with their clients.
     pub fn new(raw: RawApi<S>) -> Self {
-        TikvService { raw, stop: Stop::new() }
+        TikvService { raw, turns: Turns::default(), stop: Stop::new() }
     }
 
     /// Makes the streams end with `stop`. Without this, a shutdown waits
@@ -155,13 +160,25 @@ fn no_pipelining() -> KeyError {
 }
 
 impl<S: Storage> TikvService<S> {
-    /// Runs a write to its end, even if the client disconnects.
-    async fn write<Q, R, F>(&self, request: Request<Q>, run: fn(RawApi<S>, Q) -> F) -> Answer<R>
+    /// Runs a write in its turn, and to its end even if the client disconnects.
+    async fn write<Q, R, F>(
+        &self,
+        request: Request<Q>,
+        kind: Kind,
+        span: Span,
+        run: fn(RawApi<S>, Q) -> F,
+    ) -> Answer<R>
     where
         R: raw::Response + Message + 'static,
         F: Future<Output = Result<R>> + Send + 'static,
     {
-        answer(Call::of(&request).to_the_end(run(self.raw.clone(), request.into_inner())).await)
+        let (call, turns) = (Call::of(&request), self.turns.clone());
+        let writing = run(self.raw.clone(), request.into_inner());
+        let in_turn = async move {
+            let _turn = turns.take(kind, span).await;
+            writing.await
+        };
+        answer(call.to_the_end(in_turn).await)
     }
 
     /// Runs scans on a separate thread. `answer` makes the response from their pairs.
@@ -249,39 +266,62 @@ impl<S: Storage> Tikv for TikvService<S> {
     }
 
     async fn raw_put(&self, request: Request<RawPutRequest>) -> Answer<RawPutResponse> {
-        self.write(request, |raw, r| async move { raw.raw_put(r).await }).await
+        let span = Span::of([&request.get_ref().key[..]]);
+        self.write(request, Kind::Blind, span, |raw, r| async move { raw.raw_put(r).await }).await
     }
 
     async fn raw_batch_put(
         &self,
         request: Request<RawBatchPutRequest>,
     ) -> Answer<RawBatchPutResponse> {
-        self.write(request, |raw, r| async move { raw.raw_batch_put(r).await }).await
+        let span = Span::of(request.get_ref().pairs.iter().map(|pair| &pair.key[..]));
+        self.write(request, Kind::Blind, span, |raw, r| async move { raw.raw_batch_put(r).await })
+            .await
     }
 
     async fn raw_delete(&self, request: Request<RawDeleteRequest>) -> Answer<RawDeleteResponse> {
-        self.write(request, |raw, r| async move { raw.raw_delete(r).await }).await
+        let span = Span::of([&request.get_ref().key[..]]);
+        self.write(request, Kind::Blind, span, |raw, r| async move { raw.raw_delete(r).await })
+            .await
     }
 
     async fn raw_batch_delete(
         &self,
         request: Request<RawBatchDeleteRequest>,
     ) -> Answer<RawBatchDeleteResponse> {
-        self.write(request, |raw, r| async move { raw.raw_batch_delete(r).await }).await
+        let span = Span::of(request.get_ref().keys.iter().map(|key| &key[..]));
+        self.write(
+            request,
+            Kind::Blind,
+            span,
+            |raw, r| async move { raw.raw_batch_delete(r).await },
+        )
+        .await
     }
 
     async fn raw_delete_range(
         &self,
         request: Request<RawDeleteRangeRequest>,
     ) -> Answer<RawDeleteRangeResponse> {
-        self.write(request, |raw, r| async move { raw.delete_whole_range(r).await }).await
+        let span = Span::range(&request.get_ref().start_key, &request.get_ref().end_key);
+        self.write(
+            request,
+            Kind::Blind,
+            span,
+            |raw, r| async move { raw.delete_whole_range(r).await },
+        )
+        .await
     }
 
     async fn raw_compare_and_swap(
         &self,
         request: Request<RawCasRequest>,
     ) -> Answer<RawCasResponse> {
-        self.write(request, |raw, r| async move { raw.raw_compare_and_swap(r).await }).await
+        let span = Span::of([&request.get_ref().key[..]]);
+        self.write(request, Kind::Dependent, span, |raw, r| async move {
+            raw.raw_compare_and_swap(r).await
+        })
+        .await
     }
 
     async fn kv_flush(&self, _: Request<FlushRequest>) -> Answer<FlushResponse> {

@@ -3,8 +3,12 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures_util::FutureExt as _;
-use proto::kvrpcpb::{Context, RawCasRequest, RawGetRequest, RawPutRequest};
+use proto::kvrpcpb::{
+    Context, KvPair, RawBatchDeleteRequest, RawBatchPutRequest, RawCasRequest,
+    RawDeleteRangeRequest, RawDeleteRequest, RawGetRequest, RawPutRequest,
+};
 use proto::tikvpb::tikv_server::Tikv as _;
 use tokio::sync::Semaphore;
 use tonic::body::Body;
@@ -110,6 +114,51 @@ async fn a_client_that_hangs_up_does_not_let_go_of_its_latch() {
     let answer = second.await.unwrap().into_inner();
     assert!(!answer.succeed, "the second swap did not see the first, which was in progress");
     assert_eq!(answer.previous_value, "a");
+}
+
+/// Sends one of the writes that take no latch, for the key `k`.
+async fn write_blindly(service: TikvService<Gated>, call: usize) {
+    let (key, value) = (Bytes::from("k"), Bytes::from("put"));
+    let put = RawPutRequest { key: key.clone(), value: value.clone(), ..Default::default() };
+    let pairs = vec![KvPair { key: key.clone(), value, ..Default::default() }];
+    let puts = RawBatchPutRequest { pairs, ..Default::default() };
+    let delete = RawDeleteRequest { key: key.clone(), ..Default::default() };
+    let deletes = RawBatchDeleteRequest { keys: vec![key.clone()], ..Default::default() };
+    let range = RawDeleteRangeRequest { start_key: key, end_key: "l".into(), ..Default::default() };
+    let answer = match call {
+        0 => service.raw_put(Request::new(put)).await.map(drop),
+        1 => service.raw_batch_put(Request::new(puts)).await.map(drop),
+        2 => service.raw_delete(Request::new(delete)).await.map(drop),
+        3 => service.raw_batch_delete(Request::new(deletes)).await.map(drop),
+        _ => service.raw_delete_range(Request::new(range)).await.map(drop),
+    };
+    answer.unwrap();
+}
+
+#[tokio::test]
+async fn a_swap_does_not_undo_a_write_that_is_on_its_way() {
+    for call in 0..5 {
+        let storage = Arc::new(Gated::default());
+        let raw = RawApi::new(storage.clone(), Latches::new(), Arc::new(SystemClock));
+        let service = TikvService::new(raw);
+        let (key, value) = (Bytes::from("k"), Bytes::from("old"));
+        let put = RawPutRequest { key: key.clone(), value: value.clone(), ..Default::default() };
+        storage.permits.open();
+        service.raw_put(Request::new(put)).await.unwrap();
+        storage.entered.pass().await;
+
+        let write = tokio::spawn(write_blindly(service.clone(), call));
+        storage.entered.pass().await;
+        let swap = RawCasRequest { key, previous_value: value, ..Default::default() };
+        let mut swap = service.raw_compare_and_swap(Request::new(swap));
+        assert!(swap.as_mut().now_or_never().is_none());
+        // The test has one thread, so this lets the swap run as far as it can.
+        tokio::task::yield_now().await;
+        storage.permits.open();
+        storage.permits.open();
+        write.await.unwrap();
+        assert!(!swap.await.unwrap().into_inner().succeed, "call {call} was undone");
+    }
 }
 
 /// A storage whose reads and writes fail.
