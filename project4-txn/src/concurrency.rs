@@ -50,7 +50,7 @@
 //! # Deleting a range
 //!
 //! The handlers of a store also share the order between their commands and the deletions of ranges,
-//! which have no latches. See `deletions`.
+//! which have no latches. See [`standalone::turns`].
 //!
 //! # Invariants
 //!
@@ -61,7 +61,6 @@
 //!   the storage, has definitely failed, or can no longer be missed by a read of this store.
 //! - In a cluster, no memory lock outlives its request.
 
-mod deletions;
 mod oracle;
 
 use std::collections::BTreeMap;
@@ -70,11 +69,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 
 use proto::kvrpcpb::KeyError;
+use standalone::turns::Turns;
 
 use crate::mvcc::key::encode;
 use crate::mvcc::{Lock, Reading};
 use crate::{Result, TimeStamp};
-use deletions::Deletions;
 #[cfg(feature = "server")]
 pub(crate) use oracle::{HorizonFuture, Oracle};
 
@@ -84,7 +83,7 @@ pub struct Concurrency {
     // A mutex, because handlers run on several threads and two steps of a prewrite must happen
     // together. It is held for a few map operations, never across an await.
     state: Arc<Mutex<State>>,
-    deletions: Deletions,
+    turns: Turns,
 }
 
 #[derive(Default)]
@@ -142,12 +141,12 @@ impl Concurrency {
     /// outcome, it opens no reader for that write's keys until the outcome is decided.
     pub fn in_cluster() -> Self {
         let state = State { is_in_cluster: true, ..State::default() };
-        Concurrency { state: Arc::new(Mutex::new(state)), deletions: Deletions::default() }
+        Concurrency { state: Arc::new(Mutex::new(state)), turns: Turns::default() }
     }
 
     /// Returns the order between the commands of this store and its deletions of ranges.
-    pub(crate) fn deletions(&self) -> &Deletions {
-        &self.deletions
+    pub(crate) fn turns(&self) -> &Turns {
+        &self.turns
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

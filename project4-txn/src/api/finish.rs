@@ -20,6 +20,7 @@ use standalone::Storage;
 
 use super::TxnApi;
 use super::checks::can_be_locked;
+use super::status::StatusCommand;
 use super::waits::later;
 use crate::Result;
 use crate::commands::{self, TxnOutcome};
@@ -62,7 +63,7 @@ pub trait Elsewhere: Send + Sync + 'static {
     fn roll_back(&self, start_version: u64, key: Vec<u8>) -> Asking<()>;
 
     /// Sends CheckTxnStatus to the region of the request's primary, and adds the context. That
-    /// region must answer with [`TxnApi::check_txn_status_as_tikv`].
+    /// region must answer as a server answers another store.
     ///
     /// The default sends CheckSecondaryLocks for the primary instead. So it rolls back a primary
     /// that is not prewritten, and reports a prewritten one as alive even if it has expired.
@@ -204,19 +205,19 @@ impl<S: Storage> TxnApi<S> {
         }
     }
 
-    /// Checks the status at a primary that may be in another region. Call this without latches.
+    /// Checks the status at a primary that may be in another region. Call this without latches. `command`
+    /// runs if this storage has all keys.
     ///
     /// # Errors
-    /// `StaleCommand`, if its region does not answer in time. The errors of
-    /// [`TxnApi::check_txn_status_as_tikv`].
+    /// `StaleCommand`, if its region does not answer in time. The key errors of the primary.
     pub(crate) async fn ask_primary(
         &self,
         request: CheckTxnStatusRequest,
+        command: StatusCommand,
     ) -> Result<CheckTxnStatusResponse> {
         let Some(elsewhere) = &self.elsewhere else {
             let report_missing = !request.rollback_if_not_exist;
-            return Box::pin(self.status(&request, report_missing, commands::check_txn_status))
-                .await;
+            return Box::pin(self.status(&request, report_missing, command)).await;
         };
         let mut status = self.in_time(elsewhere.check_txn_status(request)).await?;
         status.error.take().map_or(Ok(status), |error| Err(error.into()))
@@ -277,7 +278,12 @@ impl<S: Storage> TxnApi<S> {
         self.within(OTHER_REGIONS_TIMEOUT_MS, asking).await
     }
 
-    async fn within<T>(&self, millis: u64, asking: impl Future<Output = Result<T>>) -> Result<T> {
+    /// Waits this long for another region, and then fails with `StaleCommand`.
+    pub(crate) async fn within<T>(
+        &self,
+        millis: u64,
+        asking: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
         let mut answer = Err(later("another region did not answer in time: retry".into()));
         let waiting = async { answer = asking.await };
         before(waiting, &mut self.timer.sleep(millis)).await;

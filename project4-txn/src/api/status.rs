@@ -6,14 +6,15 @@
 //!
 //! | handler | answer without `rollback_if_not_exist` |
 //! |---|---|
-//! | [`TxnApi::check_txn_status_as_tikv`] | `txn_not_found`. The reader waits until the lock has expired, and asks again with that flag. |
-//! | [`TxnApi::check_txn_status_with_grace`] | "alive" for three seconds after the first such question, then "rolled back" |
+//! | a server's | `txn_not_found`. The reader waits until the lock has expired, and asks again with that flag. |
+//! | a server's, for the Rust client | "alive" for three seconds after the first such question, then "rolled back" |
 //! | [`TxnApi::kv_check_txn_status`] | "alive" for three seconds after the transaction's start, then "rolled back" |
 //!
-//! Servers use the first one. The second is for the official Rust client and its forks, and is in
-//! `workarounds/status.rs`. Both also have the rules of `workarounds/abandoned_primary.rs`. The third
-//! is the rule of stage 4C alone. It is safe, but may roll back a transaction that was merely open
-//! for long.
+//! The first two are in `workarounds/handlers.rs`. The third is the rule of stage 4C alone. It is safe,
+//! but may roll back a transaction that was merely open for long.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use proto::kvrpcpb::{CheckTxnStatusRequest, CheckTxnStatusResponse, Context};
 use standalone::Storage;
@@ -24,11 +25,34 @@ use crate::Result;
 use crate::commands::{self, Decided};
 use crate::mvcc::MvccReader;
 use crate::timer::Timer;
-pub(super) use crate::workarounds::FirstAsked;
 
 /// [`commands::check_txn_status`], or a command around it.
-type StatusCommand =
+pub(crate) type StatusCommand =
     fn(&MvccReader, &CheckTxnStatusRequest) -> Result<Decided<CheckTxnStatusResponse>>;
+
+/// The maximum number of transactions with a missing primary that a store remembers. It forgets the
+/// one that was first asked about, whose grace then starts again.
+const MAX_REMEMBERED_TXNS: usize = 4096;
+
+/// The time of the first question about each missing primary, in milliseconds, by the transaction's
+/// `start_ts`. Clones share the map.
+#[derive(Clone, Default)]
+pub(super) struct FirstAsked {
+    // A mutex, because handlers run on several threads. It is held for map operations only.
+    millis_by_start_ts: Arc<Mutex<BTreeMap<u64, u64>>>,
+}
+
+impl FirstAsked {
+    /// Notes a question at the time `now`, and returns the time of the first one.
+    fn note(&self, start_ts: u64, now: u64) -> u64 {
+        let mut times = self.millis_by_start_ts.lock().unwrap_or_else(PoisonError::into_inner);
+        if times.len() >= MAX_REMEMBERED_TXNS && !times.contains_key(&start_ts) {
+            let oldest = times.iter().min_by_key(|(_, time)| **time).map(|(txn, _)| *txn);
+            times.remove(&oldest.unwrap_or_default());
+        }
+        *times.entry(start_ts).and_modify(|first| *first = now.min(*first)).or_insert(now)
+    }
+}
 
 impl<S: Storage> TxnApi<S> {
     /// Returns the status of a transaction. If it uses async commit and its time to live has
@@ -43,22 +67,14 @@ impl<S: Storage> TxnApi<S> {
         self.status(&request, false, commands::check_txn_status).await
     }
 
-    /// Works like [`TxnApi::kv_check_txn_status`], but rolls back a missing primary only on request.
-    /// A question at a prewritten secondary is passed on to its primary.
-    ///
-    /// # Errors
-    /// Also `txn_not_found`, for a missing primary without `rollback_if_not_exist`. `StaleCommand`,
-    /// if a question was passed on and not answered.
-    pub async fn check_txn_status_as_tikv(
-        &self,
-        request: CheckTxnStatusRequest,
-    ) -> Result<CheckTxnStatusResponse> {
-        self.status_on_server(&request, !request.rollback_if_not_exist).await
+    /// Notes a question about a missing primary at the time `now`, and returns the time of the first
+    /// one. Both are in milliseconds.
+    pub(crate) fn first_question_ms(&self, start_version: u64, now: u64) -> u64 {
+        self.first_asked.note(start_version, now)
     }
 
-    /// Returns the parts of the handlers' state that the grace for a missing primary needs.
-    pub(crate) fn grace_state(&self) -> (&FirstAsked, &dyn Timer) {
-        (&self.first_asked, &*self.timer)
+    pub(crate) fn timer(&self) -> &dyn Timer {
+        &*self.timer
     }
 
     /// Returns the status. With `report_missing`, a missing primary is the error `txn_not_found`.

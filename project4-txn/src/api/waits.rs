@@ -11,6 +11,7 @@ use super::checks::check_lock;
 use super::{TxnApi, context};
 use crate::commands::{self, Decided, Locking};
 use crate::lock_wait::Wait;
+use crate::mvcc::MvccReader;
 use crate::timer::{Sleep, before};
 use crate::{Error, Result, TimeStamp};
 
@@ -20,6 +21,8 @@ const MAX_LOCK_WAIT_MS: u64 = 1_000;
 
 /// The longest wait for a timestamp of the oracle, in milliseconds.
 const ORACLE_TIMEOUT_MS: u64 = 1_000;
+
+type LockCommand = fn(&MvccReader, &PessimisticLockRequest) -> Result<Decided<Locking>>;
 
 /// The result of one attempt to lock.
 enum Attempt {
@@ -41,8 +44,17 @@ impl<S: Storage> TxnApi<S> {
         &self,
         request: PessimisticLockRequest,
     ) -> Result<PessimisticLockResponse> {
+        self.pessimistic_lock(request, commands::pessimistic_lock).await
+    }
+
+    /// Serves a request for locks with [`commands::pessimistic_lock`], or with a command around it.
+    pub(crate) async fn pessimistic_lock(
+        &self,
+        request: PessimisticLockRequest,
+        command: LockCommand,
+    ) -> Result<PessimisticLockResponse> {
         check_lock(&request)?;
-        match self.lock_or_wait(&request).await {
+        match self.lock_or_wait(&request, command).await {
             Err(Error::Key(error)) if commands::is_fair(&request) => {
                 let mut failed = PessimisticLockKeyResult::default();
                 failed.set_type(PessimisticLockKeyResultType::LockResultFailed);
@@ -56,6 +68,7 @@ impl<S: Storage> TxnApi<S> {
     async fn lock_or_wait(
         &self,
         request: &PessimisticLockRequest,
+        command: LockCommand,
     ) -> Result<PessimisticLockResponse> {
         self.check_age(request.start_version)?;
         self.wait_for_horizon(request.start_version.max(request.for_update_ts)).await?;
@@ -63,7 +76,8 @@ impl<S: Storage> TxnApi<S> {
         let mut patience: Option<Sleep> = None;
         loop {
             let keys = request.mutations.iter().map(|mutation| &mutation.key);
-            let attempt = self.run_command(&context, keys, |reader| self.attempt(reader, request));
+            let attempt =
+                self.run_command(&context, keys, |reader| self.attempt(reader, request, command));
             let (mut wait, locked) = match attempt.await? {
                 Attempt::Locked(response) => return Ok(*response),
                 Attempt::Wait(wait, locked) => (wait, locked),
@@ -84,15 +98,16 @@ impl<S: Storage> TxnApi<S> {
     /// latches are still held.
     fn attempt(
         &self,
-        reader: &crate::mvcc::MvccReader,
+        reader: &MvccReader,
         request: &PessimisticLockRequest,
+        command: LockCommand,
     ) -> Result<Decided<Attempt>> {
         self.check_age(request.start_version)?;
         if commands::reads_values(request) {
             let keys = request.mutations.iter().map(|mutation| &mutation.key[..]);
             self.read_in_write(request.start_version, request.for_update_ts, keys)?;
         }
-        let decided = commands::pessimistic_lock(reader, request)?;
+        let decided = command(reader, request)?;
         let attempt = match decided.response {
             Locking::Done(response) => Attempt::Locked(response),
             Locking::Wait { key, lock } => {

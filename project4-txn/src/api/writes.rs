@@ -18,10 +18,11 @@ use proto::kvrpcpb::{
 };
 use standalone::Storage;
 use standalone::storage::MAX_BATCH_LEN;
+use standalone::turns::{Kind, Span};
 
 use super::checks::{can_be_locked, check_prewrite, check_resolve};
 use super::{TxnApi, context};
-use crate::commands::{self, Decided};
+use crate::commands::{self, Decided, PrewriteRules};
 use crate::mvcc::{LockKind, MvccReader};
 use crate::{Error, Result};
 
@@ -35,9 +36,14 @@ enum RollbackStep {
     InPortions,
 }
 
+/// The graded handler has no further rules.
+struct NoAdditions;
+
+impl PrewriteRules for NoAdditions {}
+
 impl<S: Storage> TxnApi<S> {
     /// Calls `execute`, while no range with one of these keys is being deleted. Every command must
-    /// come through here: see `concurrency/deletions.rs`.
+    /// come through here: see [`standalone::turns`].
     pub(crate) async fn run_command<K: AsRef<[u8]>, R: Send>(
         &self,
         context: &Context,
@@ -45,9 +51,8 @@ impl<S: Storage> TxnApi<S> {
         decide: impl FnOnce(&MvccReader) -> Result<Decided<R>> + Send,
     ) -> Result<R> {
         let keys: Vec<K> = keys.into_iter().collect();
-        let first = keys.iter().map(K::as_ref).min().unwrap_or_default();
-        let last = keys.iter().map(K::as_ref).max().unwrap_or_default();
-        let _turn = self.concurrency.deletions().begin_command(first, last).await;
+        let span = Span::of(keys.iter().map(K::as_ref));
+        let _turn = self.concurrency.turns().take(Kind::Dependent, span).await;
         self.execute(context, keys, decide).await
     }
 
@@ -59,41 +64,26 @@ impl<S: Storage> TxnApi<S> {
     /// `errors`: see [`commands::prewrite`]. `abort`, for a transaction that is not above the GC
     /// safe point. Errors of the storage.
     pub async fn kv_prewrite(&self, request: PrewriteRequest) -> Result<PrewriteResponse> {
-        self.prewrite(request, false).await
+        self.prewrite(&request, &NoAdditions).await
     }
 
-    /// Works like [`TxnApi::kv_prewrite`], but looks for an earlier attempt before it refuses an
-    /// ordinary prewrite, too. Servers need that: after a split, official clients repeat a one-phase
-    /// commit as ordinary prewrites, and do not wait for a lock that they meet.
-    ///
-    /// A timestamp that this store chooses is also above the last commit of each key, even if the
-    /// transaction has not locked that key.
-    ///
-    /// # Errors
-    /// The errors of [`TxnApi::kv_prewrite`].
-    pub async fn prewrite_as_tikv(&self, request: PrewriteRequest) -> Result<PrewriteResponse> {
-        self.prewrite(request, true).await
-    }
-
-    async fn prewrite(
+    /// Works like [`TxnApi::kv_prewrite`], with further rules.
+    pub(crate) async fn prewrite(
         &self,
-        request: PrewriteRequest,
-        is_server: bool,
+        request: &PrewriteRequest,
+        rules: &dyn PrewriteRules,
     ) -> Result<PrewriteResponse> {
-        check_prewrite(&request)?;
+        check_prewrite(request)?;
         self.wait_for_horizon(request.start_version.max(request.for_update_ts)).await?;
         let context = context(request.context.as_ref());
         if request.use_async_commit || request.try_one_pc {
-            return self.prewrite_and_promise(&context, &request, is_server).await;
+            return self.prewrite_and_promise(&context, request, rules).await;
         }
         let keys = request.mutations.iter().map(|mutation| &mutation.key);
         self.run_command(&context, keys, |reader| {
-            let checked = self.read_in_prewrite(&request);
-            let attempt = checked.and_then(|()| commands::prewrite(reader, &request, None));
-            if is_server {
-                return commands::unless_repeated(reader, &request, attempt);
-            }
-            attempt
+            let checked = self.read_in_prewrite(request);
+            let attempt = checked.and_then(|()| commands::prewrite(reader, request, None));
+            rules.review(reader, request, attempt)
         })
         .await
     }

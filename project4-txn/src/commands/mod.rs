@@ -63,13 +63,14 @@ mod prewrite_pessimistic;
 mod repeat;
 mod resolve;
 mod rollback;
+mod rules;
 mod scan;
 mod status;
 
 use standalone::Modify;
 
 pub use commit::commit;
-pub(crate) use errors::{locked, primary_mismatch, txn_not_found};
+pub(crate) use errors::{conflict, locked, primary_mismatch, txn_not_found};
 pub use finish::{
     Fate, TxnOutcome, absent_primary, async_fate, async_primary, is_outlived, outlived,
 };
@@ -84,6 +85,7 @@ pub use prewrite::{keys_read, prewrite};
 pub(crate) use repeat::unless_repeated;
 pub use resolve::{FoundLocks, find_locks, locks_from, resolve_lock, scan_lock};
 pub use rollback::{batch_rollback, cleanup, pessimistic_rollback};
+pub(crate) use rules::PrewriteRules;
 pub use scan::{scan, scan_range};
 pub(crate) use status::{GRACE_MS, has_no_trace, is_young, not_there_yet};
 pub use status::{

@@ -12,7 +12,8 @@ use multiraft::raftstore::server::{Links, Pd, Stores};
 use proto::kvrpcpb::{
     BatchRollbackRequest, BatchRollbackResponse, CheckSecondaryLocksRequest,
     CheckSecondaryLocksResponse, CheckTxnStatusRequest, CheckTxnStatusResponse, DeleteRangeRequest,
-    DeleteRangeResponse,
+    DeleteRangeResponse, ResolveLockRequest, ResolveLockResponse, ScanLockRequest,
+    ScanLockResponse,
 };
 use proto::tikvpb::tikv_client::TikvClient;
 use proto::tikvpb::tikv_server::Tikv;
@@ -23,7 +24,7 @@ use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
 use tonic::{Request, Status};
 
-use crate::workarounds::Client;
+use crate::Caller;
 
 /// The time limit for a call about a transaction. Most callers give up earlier. For the others, a
 /// repeated call would only add to the load of a slow store.
@@ -94,7 +95,7 @@ impl Connections {
         if let Some((connection, _)) = recent.get(&store_id) {
             return Ok(connection.clone());
         }
-        let connection = self.open(store_id, Client::STORE_AGENT, TRANSACTION_CALL_TIMEOUT)?;
+        let connection = self.open(store_id, Caller::STORE_AGENT, TRANSACTION_CALL_TIMEOUT)?;
         recent.insert(store_id, (connection.clone(), Instant::now()));
         Ok(connection)
     }
@@ -152,6 +153,8 @@ calls! {
     kv_check_secondary_locks(CheckSecondaryLocksRequest) -> CheckSecondaryLocksResponse;
     kv_check_txn_status(CheckTxnStatusRequest) -> CheckTxnStatusResponse;
     kv_delete_range(DeleteRangeRequest) -> DeleteRangeResponse;
+    kv_resolve_lock(ResolveLockRequest) -> ResolveLockResponse;
+    kv_scan_lock(ScanLockRequest) -> ScanLockResponse;
 }
 
 fn stopping() -> Status {

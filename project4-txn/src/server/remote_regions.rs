@@ -13,7 +13,7 @@ use proto::errorpb;
 use proto::kvrpcpb::{
     BatchRollbackRequest, BatchRollbackResponse, CheckSecondaryLocksRequest,
     CheckSecondaryLocksResponse, CheckTxnStatusRequest, CheckTxnStatusResponse, Context,
-    DeleteRangeRequest,
+    DeleteRangeRequest, KeyError, ResolveLockRequest, ScanLockRequest,
 };
 use proto::metapb::Region;
 use proto::pdpb::GetRegionRequest;
@@ -23,7 +23,10 @@ use tokio::time::{sleep, timeout};
 use tonic::Status;
 
 use super::connections::Connections;
+use super::leaderships::timestamp;
+use crate::api::Asking;
 use crate::mvcc::key::{decode, encode};
+use crate::{Cluster, RegionLocks, TimeStamp};
 
 /// The time between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
@@ -170,6 +173,37 @@ impl AllRegions {
         .await
     }
 
+    /// Resolves the locks on the first of these sorted keys that share a region, up to
+    /// [`MAX_KEYS_PER_CALL`]. Returns the number of these keys, and the error in the response.
+    async fn resolve_first(
+        &self,
+        request: &ResolveLockRequest,
+        keys: &[Bytes],
+    ) -> Result<(usize, Option<KeyError>), Status> {
+        let leader = self.leader(&keys[0]).await?;
+        let count = leader.count_own(keys).min(MAX_KEYS_PER_CALL);
+        let keys = keys[..count].to_vec();
+        let request = ResolveLockRequest { context: leader.context, keys, ..request.clone() };
+        let store = self.connections.for_transactions(leader.store_id)?;
+        let answer = store.kv_resolve_lock(request).await?;
+        // A refusal is repeated as a region error.
+        if answer.error.is_none() {
+            accept(answer.region_error.as_ref())?;
+        }
+        Ok((count, answer.error))
+    }
+
+    async fn scan_locks_once(&self, request: &ScanLockRequest) -> Result<RegionLocks, Status> {
+        let Leader { store_id, context, region } = self.leader(&request.start_key).await?;
+        let request = ScanLockRequest { context, ..request.clone() };
+        let response = self.connections.for_transactions(store_id)?.kv_scan_lock(request).await?;
+        accept(response.region_error.as_ref())?;
+        let end = Some(&region.end_key).filter(|end| !end.is_empty());
+        let next = end.map(|end| decode(end)).transpose();
+        let next = next.map_err(|error| Status::internal(error.to_string()))?;
+        Ok(RegionLocks { response, next_key: next.map(|(key, _)| key) })
+    }
+
     /// Deletes the user's range `[start, end)`, one region after the other. An empty `end` means no
     /// bound.
     ///
@@ -208,6 +242,34 @@ impl AllRegions {
         let answer = store.kv_delete_range(request).await?;
         accept(answer.region_error.as_ref())?;
         Ok((region, answer.error))
+    }
+}
+
+impl Cluster for AllRegions {
+    fn timestamp(&self) -> Asking<TimeStamp> {
+        let pd = self.pd.clone();
+        Box::pin(async move { Ok(insist(|| timestamp(&pd)).await) })
+    }
+
+    fn scan_locks(&self, request: ScanLockRequest) -> Asking<RegionLocks> {
+        let regions = self.clone();
+        Box::pin(async move { Ok(insist(|| regions.scan_locks_once(&request)).await) })
+    }
+
+    fn resolve_locks(&self, mut request: ResolveLockRequest) -> Asking<()> {
+        let regions = self.clone();
+        Box::pin(async move {
+            let mut keys = std::mem::take(&mut request.keys);
+            keys.sort();
+            let mut rest = &keys[..];
+            while !rest.is_empty() {
+                match insist(|| regions.resolve_first(&request, rest)).await {
+                    (_, Some(error)) => return Err(error.into()),
+                    (count, None) => rest = &rest[count..],
+                }
+            }
+            Ok(())
+        })
     }
 }
 

@@ -1,7 +1,7 @@
 //! The store's gRPC service, with the transactional calls.
 //!
 //! [`respond`] puts errors into the response. Errors that the response has no field for become a
-//! gRPC status, as in project 1. [`Client`], [`guide_java`] and [`repeat_error`] work around the
+//! gRPC status, as in project 1. [`Handlers`], [`guide_java`] and [`repeat_error`] work around the
 //! mistakes of official clients.
 //!
 //! # A write always runs to its end
@@ -58,13 +58,15 @@ use super::shortage::Refusal;
 use super::stages::Part;
 use super::tracked::{Skipping, Tracker, Writer};
 use crate::api::{self, TxnApi, respond};
-use crate::workarounds::{Client, StoreRequest, guide_java, repeat_error};
+use crate::workarounds::{StoreRequest, guide_java, repeat_error};
+use crate::{Caller, Handlers, Workarounds};
 
 /// The service `tikvpb.Tikv` over a storage: the raw calls of project 1, and the transactional
 /// calls. Clones share all state.
 pub struct TxnService<S> {
     raw: Arc<TikvService<S>>,
     txn: TxnApi<S>,
+    workarounds: Workarounds,
     /// The calls about regions. `None` for a store without regions.
     regions: Option<Arc<Regions>>,
     tracker: Option<Tracker>,
@@ -77,6 +79,7 @@ impl<S> Clone for TxnService<S> {
         TxnService {
             raw: self.raw.clone(),
             txn: self.txn.clone(),
+            workarounds: self.workarounds.clone(),
             regions: self.regions.clone(),
             tracker: self.tracker.clone(),
             call_seconds: self.call_seconds.clone(),
@@ -91,6 +94,7 @@ impl<S: Storage> TxnService<S> {
         TxnService {
             raw: Arc::new(raw),
             txn,
+            workarounds: Workarounds::default(),
             regions: None,
             tracker: None,
             call_seconds: None,
@@ -101,7 +105,8 @@ impl<S: Storage> TxnService<S> {
     /// Adds the calls about regions.
     #[must_use]
     pub(super) fn with_regions(self, regions: Regions) -> Self {
-        TxnService { regions: Some(Arc::new(regions)), ..self }
+        let workarounds = Workarounds::in_cluster(Arc::new(regions.all.clone()));
+        TxnService { regions: Some(Arc::new(regions)), workarounds, ..self }
     }
 
     /// Adds the tracker of the storage, with which readers skip long runs of records.
@@ -134,6 +139,11 @@ impl<S: Storage> TxnService<S> {
         let (tracker, writer) = (self.tracker.clone(), Some(writer));
         let refusal = self.regions.as_deref().and_then(refusal);
         self.txn.over(|storage| Arc::new(Skipping { storage, tracker, writer, refusal }))
+    }
+
+    /// Returns the handlers for the sender of a request.
+    fn handlers<V, Q>(&self, api: TxnApi<V>, request: &Request<Q>) -> Handlers<V> {
+        self.workarounds.handlers(api, Caller::of(request))
     }
 
     /// Converts this to a tonic service with our limit for the size of requests.
@@ -299,9 +309,9 @@ impl<S: Storage> Tikv for TxnService<S> {
     }
 
     async fn kv_scan(&self, request: Request<ScanRequest>) -> Answer<ScanResponse> {
-        let client = Client::of(&request);
+        let caller = Caller::of(&request);
         let scan = |r, call: Call| async move {
-            client.check_scan(&self.txn, &r).await?;
+            caller.check_scan(&self.txn, &r).await?;
             call.clone().scan(portions::scan(self.reading(), r, call)).await
         };
         self.answer(Part::Recovery, request, scan).await
@@ -322,18 +332,17 @@ impl<S: Storage> Tikv for TxnService<S> {
         self.answer(Part::Transactions, request, versions).await
     }
 
-    async fn kv_prewrite(&self, mut request: Request<PrewriteRequest>) -> Answer<PrewriteResponse> {
-        Client::of(&request).lock_checked_keys(request.get_mut());
+    async fn kv_prewrite(&self, request: Request<PrewriteRequest>) -> Answer<PrewriteResponse> {
         let asked = request.get_ref();
         let txn =
             self.writing(Writer::at(asked.start_version), |on| Refusal::of_prewrite(on, asked));
-        let prewrite = |r| async move { txn.prewrite_as_tikv(r).await };
-        self.write(Part::Transactions, request, prewrite).await
+        let handlers = self.handlers(txn, &request);
+        self.write(Part::Transactions, request, |r| handlers.kv_prewrite(r)).await
     }
 
     async fn kv_commit(&self, request: Request<CommitRequest>) -> Answer<CommitResponse> {
-        let txn = self.txn.clone();
-        self.write(Part::Transactions, request, |r| async move { txn.kv_commit(r).await }).await
+        let handlers = self.handlers(self.txn.clone(), &request);
+        self.write(Part::Transactions, request, |r| handlers.kv_commit(r)).await
     }
 
     async fn kv_batch_rollback(
@@ -344,8 +353,8 @@ impl<S: Storage> Tikv for TxnService<S> {
             return Ok(Response::new(regions.roll_back(request.get_ref()).await));
         }
         let txn = self.writing(Writer::at(request.get_ref().start_version), Refusal::of_rollback);
-        let client = Client::of(&request);
-        self.write(Part::Recovery, request, |r| client.batch_rollback(txn, r)).await
+        let handlers = self.handlers(txn, &request);
+        self.write(Part::Recovery, request, |r| handlers.kv_batch_rollback(r)).await
     }
 
     async fn kv_pessimistic_lock(
@@ -355,16 +364,16 @@ impl<S: Storage> Tikv for TxnService<S> {
         let start_ts = request.get_ref().start_version;
         let oldest_conflict_ts = start_ts.min(request.get_ref().for_update_ts);
         let txn = self.writing(Writer { start_ts, oldest_conflict_ts }, Refusal::of_locks);
-        self.write(Part::Transactions, request, |r| async move { txn.kv_pessimistic_lock(r).await })
-            .await
+        let handlers = self.handlers(txn, &request);
+        self.write(Part::Transactions, request, |r| handlers.kv_pessimistic_lock(r)).await
     }
 
     async fn kv_pessimistic_rollback(
         &self,
         request: Request<PessimisticRollbackRequest>,
     ) -> Answer<PessimisticRollbackResponse> {
-        let (txn, client) = (self.txn.clone(), Client::of(&request));
-        let release = |r| client.pessimistic_rollback(txn, r);
+        let handlers = self.handlers(self.txn.clone(), &request);
+        let release = |r| handlers.kv_pessimistic_rollback(r);
         self.write(Part::Transactions, request, release).await.map(repeat_error)
     }
 
@@ -384,8 +393,8 @@ impl<S: Storage> Tikv for TxnService<S> {
         if let Some(regions) = self.passes_on(request.get_ref().context.as_ref()) {
             return Ok(Response::new(regions.check_txn_status(request.get_ref()).await));
         }
-        let (txn, client) = (self.txn.clone(), Client::of(&request));
-        self.write(Part::Recovery, request, |r| client.check_txn_status(txn, r)).await
+        let handlers = self.handlers(self.txn.clone(), &request);
+        self.write(Part::Recovery, request, |r| handlers.kv_check_txn_status(r)).await
     }
 
     async fn kv_check_secondary_locks(
@@ -395,8 +404,8 @@ impl<S: Storage> Tikv for TxnService<S> {
         if let Some(regions) = self.passes_on(request.get_ref().context.as_ref()) {
             return Ok(Response::new(regions.check_secondary_locks(request.get_ref()).await));
         }
-        let (txn, client) = (self.txn.clone(), Client::of(&request));
-        let check = |r| client.check_secondary_locks(txn, r);
+        let handlers = self.handlers(self.txn.clone(), &request);
+        let check = |r| handlers.kv_check_secondary_locks(r);
         self.write(Part::Recovery, request, check).await.map(repeat_error)
     }
 
@@ -404,15 +413,14 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<ResolveLockRequest>,
     ) -> Answer<ResolveLockResponse> {
-        let txn = self.txn.clone();
-        let resolve = |r| async move { txn.resolve_lock_by_primary(r).await };
+        let handlers = self.handlers(self.txn.clone(), &request);
+        let resolve = |r| handlers.kv_resolve_lock(r);
         self.write(Part::Recovery, request, resolve).await.map(repeat_error)
     }
 
     async fn kv_cleanup(&self, request: Request<CleanupRequest>) -> Answer<CleanupResponse> {
-        let txn = self.txn.clone();
-        self.write(Part::Recovery, request, |r| async move { txn.cleanup_by_primary(r).await })
-            .await
+        let handlers = self.handlers(self.txn.clone(), &request);
+        self.write(Part::Recovery, request, |r| handlers.kv_cleanup(r)).await
     }
 
     async fn kv_gc(&self, request: Request<GcRequest>) -> Answer<GcResponse> {
@@ -424,10 +432,11 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<DeleteRangeRequest>,
     ) -> Answer<DeleteRangeResponse> {
-        let (txn, client) = (self.txn.clone(), Client::of(&request));
+        let (txn, caller) = (self.txn.clone(), Caller::of(&request));
+        let handlers = self.handlers(txn.clone(), &request);
         let delete = |r| async move {
-            client.check_deletion(&txn, &r).await?;
-            txn.kv_delete_range(r).await
+            caller.check_deletion(&txn, &r).await?;
+            handlers.kv_delete_range(r).await
         };
         self.write(Part::Transactions, request, delete).await
     }

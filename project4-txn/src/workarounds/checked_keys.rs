@@ -10,26 +10,18 @@
 
 use std::collections::BTreeSet;
 
-use proto::kvrpcpb::{Op, PrewriteRequest};
+use proto::kvrpcpb::{Mutation, Op, PrewriteRequest};
 
-#[cfg(feature = "server")]
-impl super::Client {
-    /// Appends a `Lock` for each `CheckNotExists` of the Rust client. The check itself stays.
-    pub(crate) fn lock_checked_keys(self, request: &mut PrewriteRequest) {
-        use proto::kvrpcpb::Mutation;
-
-        if self != Self::Rust {
-            return;
-        }
-        let lock = |checked: &Mutation| Mutation {
-            op: Op::Lock.into(),
-            key: checked.key.clone(),
-            ..Default::default()
-        };
-        let checked = request.mutations.iter().filter(|m| m.op() == Op::CheckNotExists);
-        let locks: Vec<Mutation> = checked.map(lock).collect();
-        request.mutations.extend(locks);
-    }
+/// Appends a `Lock` for each `CheckNotExists`. The check itself stays.
+pub(super) fn lock_checked_keys(request: &mut PrewriteRequest) {
+    let lock = |checked: &Mutation| Mutation {
+        op: Op::Lock.into(),
+        key: checked.key.clone(),
+        ..Default::default()
+    };
+    let checked = request.mutations.iter().filter(|m| m.op() == Op::CheckNotExists);
+    let locks: Vec<Mutation> = checked.map(lock).collect();
+    request.mutations.extend(locks);
 }
 
 /// Returns true if this is a prewrite for async commit whose only locks are on checked keys.
@@ -38,7 +30,7 @@ impl super::Client {
 /// store that finishes its transaction chooses that timestamp without them. A lock with a higher
 /// `min_commit_ts` could then never be resolved. No read needs their promise, because they change
 /// no value.
-pub(crate) fn locks_only_checked_keys(request: &PrewriteRequest) -> bool {
+pub(super) fn locks_only_checked_keys(request: &PrewriteRequest) -> bool {
     let is_check_or_lock = |op| matches!(op, Op::CheckNotExists | Op::Lock);
     if request.try_one_pc || !request.mutations.iter().all(|m| is_check_or_lock(m.op())) {
         return false;

@@ -27,7 +27,7 @@ use proto::errorpb::{self, NotLeader};
 use proto::kvrpcpb::{self, Context};
 use tonic::Request;
 
-use super::Client;
+use super::Caller;
 
 /// A request to a store.
 pub(crate) trait StoreRequest {
@@ -47,7 +47,7 @@ pub(crate) fn guide_java<Q: StoreRequest, F: FnOnce(&Context) -> bool>(
     request: &mut Request<Q>,
     names_another_store: F,
 ) -> impl FnOnce(&mut Q::Response) + use<Q, F> {
-    let is_java = Client::of(request) == Client::Java;
+    let is_java = Caller::of(request) == Caller::Java;
     let context = request.get_mut().context().filter(|_| is_java);
     let answer = context.map(|context| {
         let leader =

@@ -22,9 +22,10 @@ use proto::kvrpcpb::{
 };
 use standalone::{Modify, Storage};
 
+use super::handlers::Handlers;
+use crate::Result;
 use crate::commands::{self, Decided};
 use crate::mvcc::MvccReader;
-use crate::{Result, TxnApi};
 
 /// Returns the changes that take away the pessimistic lock on `key`: the ordinary `removal`, or a
 /// rollback if the owner needs a record.
@@ -46,34 +47,35 @@ pub(super) fn take_away(
     }
 }
 
-impl<S: Storage> TxnApi<S> {
-    /// Works like [`TxnApi::kv_pessimistic_rollback`], but a lock without a `min_commit_ts` leaves a
+impl<S: Storage> Handlers<S> {
+    /// Works like [`TxnApi::kv_pessimistic_rollback`](crate::TxnApi::kv_pessimistic_rollback), but a lock without a `min_commit_ts` leaves a
     /// rollback record. This is for a sender that cannot be the owner of such a lock.
     ///
     /// # Errors
     /// `StaleCommand`, if the oracle is needed and silent. Errors of the storage.
-    pub async fn pessimistic_rollback_with_records(
+    pub(super) async fn release_with_records(
         &self,
         request: PessimisticRollbackRequest,
     ) -> Result<PessimisticRollbackResponse> {
         let PessimisticRollbackRequest { context, start_version, for_update_ts, keys } = request;
         let search = ResolveLockRequest { context, start_version, keys, ..Default::default() };
-        let context = self.begin_resolve(&search).await?;
-        self.execute_on_locks(&context, &search, |reader, keys| {
-            let mut modifies = Vec::new();
-            for key in keys {
-                let keys = vec![key.clone().into()];
-                let one = PessimisticRollbackRequest {
-                    context: None,
-                    start_version,
-                    for_update_ts,
-                    keys,
-                };
-                let removal = commands::pessimistic_rollback(reader, &one)?.modifies;
-                modifies.extend(take_away(reader, key, removal)?);
-            }
-            Ok(Decided::new(modifies, PessimisticRollbackResponse::default()))
-        })
-        .await
+        let context = self.api.begin_resolve(&search).await?;
+        self.api
+            .execute_on_locks(&context, &search, |reader, keys| {
+                let mut modifies = Vec::new();
+                for key in keys {
+                    let keys = vec![key.clone().into()];
+                    let one = PessimisticRollbackRequest {
+                        context: None,
+                        start_version,
+                        for_update_ts,
+                        keys,
+                    };
+                    let removal = commands::pessimistic_rollback(reader, &one)?.modifies;
+                    modifies.extend(take_away(reader, key, removal)?);
+                }
+                Ok(Decided::new(modifies, PessimisticRollbackResponse::default()))
+            })
+            .await
     }
 }

@@ -3,7 +3,8 @@
 //! Nothing here is a lesson, and no hole depends on it. Each case changes or refuses a request
 //! before the ordinary handler sees it, or changes that handler's answer. A store recognizes a client
 //! by its user agent, whatever its version, because forks and later builds inherit a mistake. Any
-//! other client gets the ordinary answer, unless the table says "any".
+//! other client gets the ordinary answer, unless the table says "any". `handlers.rs` makes that choice
+//! for each call.
 //!
 //! | client | its mistake | the store | file |
 //! |---|---|---|---|
@@ -12,9 +13,11 @@
 //! | Go | decides an async commit that its owner may roll back | lets the primary decide first | `own_primary.rs` |
 //! | any | asks at a primary that the owner has abandoned | decides nothing there | `abandoned_primary.rs` |
 //! | Rust 0.4.0, Python 0.0.4 | does not notice that its lock was removed | leaves a record | `lost_locks.rs` |
+//! | Rust 0.4.0, Python 0.0.4 | locks a key after reading it without a lock | reports a conflict | `blind_locks.rs` |
+//! | Rust 0.4.0, Python 0.0.4 | commits twice, at two timestamps | commits the secondaries first | `second_commit.rs` |
+//! | Go | deletes records that other locks need | resolves those locks first | `deleted_records.rs` |
 //! | Go | writes a key without a check for conflicts | commits above its last version | `unchecked_keys.rs` |
 //! | Rust 0.4.0 | reports `txn_not_found` to its user | waits for the primary itself | `status.rs` |
-//! | Rust 0.4.0 | reports `primary_mismatch` to its user | lets that pessimistic lock expire | `status.rs` |
 //! | Rust 0.4.0 | its `gc` overlooks a missing secondary | lets it ask again | `status.rs` |
 //! | Rust 0.4.0, Python 0.0.4 | commits a key that it only checks | locks that key | `checked_keys.rs` |
 //! | Rust 0.3.0 | sends a reverse scan to only one region | refuses it | `requests.rs` |
@@ -31,24 +34,27 @@
 //! Mistakes that no answer can prevent are listed in `docs/src/clients.md`.
 
 mod abandoned_primary;
+mod blind_locks;
 mod checked_keys;
+mod cluster;
+mod deleted_records;
+mod handlers;
 #[cfg(feature = "server")]
 mod java;
 mod lost_locks;
 #[cfg(feature = "server")]
 mod overlooked;
 mod own_primary;
+mod prewrite;
 #[cfg(feature = "server")]
 mod requests;
+mod second_commit;
 mod status;
 mod unchecked_keys;
 
-pub(crate) use checked_keys::locks_only_checked_keys;
+pub use cluster::{Cluster, RegionLocks};
+pub use handlers::{Caller, Handlers, Workarounds};
 #[cfg(feature = "server")]
 pub(crate) use java::{StoreRequest, guide_java};
 #[cfg(feature = "server")]
 pub(crate) use overlooked::repeat_error;
-#[cfg(feature = "server")]
-pub(crate) use requests::Client;
-pub(crate) use status::FirstAsked;
-pub(crate) use unchecked_keys::last_unchecked_commit;

@@ -32,20 +32,37 @@ use std::sync::{Mutex, PoisonError};
 use proto::errorpb::{self, StaleCommand};
 use proto::kvrpcpb::{
     BatchRollbackRequest, BatchRollbackResponse, CheckSecondaryLocksRequest,
-    CheckSecondaryLocksResponse, CheckTxnStatusRequest, CheckTxnStatusResponse, Context,
+    CheckSecondaryLocksResponse, CheckTxnStatusRequest, CheckTxnStatusResponse, Context, LockInfo,
     ResolveLockRequest, ResolveLockResponse,
 };
 use standalone::Storage;
 
+use super::handlers::Handlers;
 use crate::commands::{self, Decided};
 use crate::mvcc::{Lock, LockKind, MvccReader, MvccTxn};
-use crate::{Error, Result, TimeStamp, TxnApi};
+use crate::{Error, Result, TimeStamp};
 
 /// A transaction, and the primary that one of its locks names.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Primary {
-    start_version: u64,
+pub(super) struct Primary {
+    pub(super) start_version: u64,
     key: Vec<u8>,
+}
+
+impl Primary {
+    pub(super) fn of(lock: &LockInfo) -> Primary {
+        Primary { start_version: lock.lock_version, key: lock.primary_lock.to_vec() }
+    }
+
+    /// Creates a status check at time 0.
+    pub(super) fn question(&self, context: &Context) -> CheckTxnStatusRequest {
+        CheckTxnStatusRequest {
+            context: Some(context.clone()),
+            primary_key: self.key.clone().into(),
+            lock_ts: self.start_version,
+            ..Default::default()
+        }
+    }
 }
 
 /// The state of one ResolveLock. An outcome is a commit timestamp, or zero for a rollback.
@@ -59,22 +76,22 @@ struct Resolving {
     postponed: Mutex<BTreeSet<Primary>>,
 }
 
-impl<S: Storage> TxnApi<S> {
-    /// Works like [`TxnApi::kv_resolve_lock`], but a prewritten lock that the request may be wrong
+impl<S: Storage> Handlers<S> {
+    /// Works like [`TxnApi::kv_resolve_lock`](crate::TxnApi::kv_resolve_lock), but a prewritten lock that the request may be wrong
     /// about, or cannot commit, gets the outcome of its own primary. Each primary is asked once.
     ///
     /// # Errors
     /// Also `StaleCommand`, if a primary reports no outcome. Its locks then stay.
-    pub async fn resolve_lock_by_primary(
+    pub(super) async fn resolve_by_primary(
         &self,
         request: ResolveLockRequest,
     ) -> Result<ResolveLockResponse> {
-        let context = self.begin_resolve(&request).await?;
+        let context = self.api.begin_resolve(&request).await?;
         let mut resolving = Resolving::new(&request);
         let mut asked = Ok(());
         loop {
             let pass = |reader: &MvccReader, keys: &[Vec<u8>]| resolving.decide(reader, keys);
-            self.execute_on_locks(&context, &request, pass).await?;
+            self.api.execute_on_locks(&context, &request, pass).await?;
             let postponed = resolving.take_postponed();
             if postponed.is_empty() {
                 return Ok(ResolveLockResponse::default());
@@ -102,40 +119,37 @@ impl<S: Storage> TxnApi<S> {
     }
 
     /// Ends a transaction at its primary, and returns its outcome.
-    async fn end_at(&self, context: &Context, primary: &Primary) -> Result<TimeStamp> {
+    pub(super) async fn end_at(&self, context: &Context, primary: &Primary) -> Result<TimeStamp> {
         let question = CheckTxnStatusRequest {
-            context: Some(context.clone()),
-            primary_key: primary.key.clone().into(),
-            lock_ts: primary.start_version,
             current_ts: u64::MAX,
             rollback_if_not_exist: true,
             verify_is_primary: true,
-            ..Default::default()
+            ..primary.question(context)
         };
         let status = self.ask_primary(question).await;
         status.ok().as_ref().and_then(outcome).ok_or_else(|| unfinished(primary.start_version))
     }
 
-    /// Works like [`TxnApi::kv_batch_rollback`], but the primary of each prewritten lock is rolled
+    /// Works like [`TxnApi::kv_batch_rollback`](crate::TxnApi::kv_batch_rollback), but the primary of each prewritten lock is rolled
     /// back before that lock, or together with it.
     ///
     /// # Errors
     /// Also `abort`, if that primary is committed, and `StaleCommand`, if it does not answer.
-    pub async fn batch_rollback_primary_first(
+    pub(super) async fn roll_back_primary_first(
         &self,
         mut request: BatchRollbackRequest,
     ) -> Result<BatchRollbackResponse> {
         let context = request.context.clone().unwrap_or_default();
-        self.note(&[request.start_version]).await?;
+        self.api.note(&[request.start_version]).await?;
         // This needs no latches. An owner that has sent its commit had all its locks before.
-        for primary in self.prewritten_primaries(&request).await? {
+        for primary in self.api.prewritten_primaries(&request).await? {
             match request.keys.iter().position(|key| key[..] == primary[..]) {
                 // A large request is written in portions, in the order of its keys.
                 Some(at) => request.keys.swap(0, at),
                 None => self.roll_back_or_end(&context, request.start_version, primary).await?,
             }
         }
-        self.kv_batch_rollback(request).await
+        self.api.kv_batch_rollback(request).await
     }
 
     /// Rolls back a primary. A store that is short of space refuses this if the primary has no lock,
@@ -146,7 +160,7 @@ impl<S: Storage> TxnApi<S> {
         start_version: u64,
         key: Vec<u8>,
     ) -> Result<()> {
-        let answer = self.roll_back_primary(context, start_version, key.clone()).await;
+        let answer = self.api.roll_back_primary(context, start_version, key.clone()).await;
         if matches!(answer, Err(Error::Key(_)))
             && let Ok(TimeStamp::ZERO) = self.end_at(context, &Primary { start_version, key }).await
         {
@@ -155,22 +169,21 @@ impl<S: Storage> TxnApi<S> {
         answer
     }
 
-    /// Works like [`TxnApi::kv_check_secondary_locks`], but reports the locks of an async commit
+    /// Works like [`TxnApi::kv_check_secondary_locks`](crate::TxnApi::kv_check_secondary_locks), but reports the locks of an async commit
     /// only when its primary is committed. If that is rolled back, the answer has no locks.
     ///
     /// # Errors
     /// Also `StaleCommand`, if the primary reports no outcome.
-    pub async fn check_secondary_locks_by_primary(
+    pub(super) async fn check_secondaries_by_primary(
         &self,
         request: CheckSecondaryLocksRequest,
     ) -> Result<CheckSecondaryLocksResponse> {
         let context = request.context.clone().unwrap_or_default();
-        let answer = self.kv_check_secondary_locks(request).await?;
+        let answer = self.api.kv_check_secondary_locks(request).await?;
         // After an ordinary lock, the client asks the primary itself.
         let is_async = answer.locks.iter().all(|lock| lock.use_async_commit);
         let Some(lock) = answer.locks.first().filter(|_| is_async) else { return Ok(answer) };
-        let primary = Primary { start_version: lock.lock_version, key: lock.primary_lock.to_vec() };
-        if self.end_at(&context, &primary).await?.is_zero() {
+        if self.end_at(&context, &Primary::of(lock)).await?.is_zero() {
             return Ok(CheckSecondaryLocksResponse::default());
         }
         Ok(answer)

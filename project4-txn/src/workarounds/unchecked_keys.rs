@@ -17,7 +17,7 @@ use crate::{Result, TimeStamp};
 ///
 /// # Errors
 /// Errors of the storage.
-pub(crate) fn last_unchecked_commit(
+pub(super) fn last_unchecked_commit(
     reader: &MvccReader,
     request: &PrewriteRequest,
 ) -> Result<TimeStamp> {

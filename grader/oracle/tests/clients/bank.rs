@@ -107,7 +107,7 @@ async fn rust_audit(net: &Net) {
     let options = Options { is_pessimistic: false, async_commit: false, one_pc: false, tries: 3 };
     let mut txn = RustTransaction::begin(net, options);
     for account in choose_accounts(net) {
-        _ = txn.read(&account).await;
+        _ = txn.read(&account, false).await;
     }
 }
 
@@ -148,9 +148,12 @@ async fn rust_transfer(net: &Net) {
     let mut txn = RustTransaction::begin(net, options);
     open(net, txn.start, is_pessimistic, &accounts).await;
     let prepared = async {
-        let mut values = Vec::new();
+        let (mut values, for_update) = (Vec::new(), net.chance(70));
+        if is_pessimistic && !for_update {
+            net.note(txn.start, Event::ReadWithoutLock);
+        }
         for account in &accounts {
-            values.push(txn.read(account).await?);
+            values.push(txn.read(account, for_update).await?);
         }
         if is_pessimistic && net.chance(25) {
             net.sleep(net.between(TTL, 2 * TTL)).await;

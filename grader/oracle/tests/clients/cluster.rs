@@ -10,7 +10,7 @@ use std::sync::Arc;
 use futures_util::FutureExt;
 use proto::kvrpcpb::{
     BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse,
-    CheckTxnStatusRequest, CheckTxnStatusResponse, Context,
+    CheckTxnStatusRequest, CheckTxnStatusResponse, Context, ResolveLockRequest, ScanLockRequest,
 };
 use proto::metapb::Region;
 use sim::executor::Executor;
@@ -20,13 +20,13 @@ use standalone::keys::KeyRange;
 use standalone::latches::Latches;
 use standalone::{MemStorage, Storage, StorageReader};
 use txn::api::{Asking, Elsewhere};
-use txn::{Concurrency, TxnApi};
+use txn::{Concurrency, RegionLocks, TimeStamp, TxnApi, Workarounds};
 use txn_suite::harness::protocol::{Cf, Fault};
 use txn_suite::harness::rows::{Row, encode};
 
 use crate::net::{Net, TICK};
 use crate::project4::tricky::{Inner, Tricky};
-use crate::sender::Sender;
+use crate::sender::{Sender, Server};
 
 /// The first letter of the keys in regions 1, 2 and 3.
 pub(crate) const LETTERS: [u8; 3] = *b"abc";
@@ -48,6 +48,12 @@ pub(crate) fn region_at(position: &[u8]) -> Region {
     Region { id: region_of(position), start_key, end_key, ..Default::default() }
 }
 
+/// Returns the first letter of the region in which a scan begins, and the start of the next region.
+pub(crate) fn scanned_region(request: &ScanLockRequest) -> (u8, Option<Vec<u8>>) {
+    let letter = request.start_key.first().copied().unwrap_or(LETTERS[0]);
+    (letter, LETTERS.contains(&(letter + 1)).then(|| vec![letter + 1]))
+}
+
 /// Groups keys by the id of their region.
 pub(crate) fn by_region<K: AsRef<[u8]>>(
     keys: impl IntoIterator<Item = K>,
@@ -60,7 +66,7 @@ pub(crate) fn by_region<K: AsRef<[u8]>>(
 }
 
 struct Store {
-    api: TxnApi<Tricky>,
+    server: Server,
     storage: Tricky,
     concurrency: Concurrency,
     /// The time at which a new leader gets its first timestamp. Until then, it refuses reads and
@@ -82,7 +88,9 @@ impl Cluster {
             let (shared, timer) = (Arc::new(storage.clone()), Arc::new(net.time.clone()));
             let api = TxnApi::new(shared, Latches::new(), concurrency.clone(), timer)
                 .with_elsewhere(Arc::new(net.of(Sender::Store)));
-            (region_of(&[*letter]), Store { api, storage, concurrency, syncs_at: None })
+            let workarounds = Workarounds::in_cluster(Arc::new(net.of(Sender::Store)));
+            let server = Server { api, workarounds };
+            (region_of(&[*letter]), Store { server, storage, concurrency, syncs_at: None })
         };
         let stores = LETTERS.iter().map(store).collect();
         Cluster { net: net.clone(), executor: Executor::new(seed), stores }
@@ -109,7 +117,7 @@ impl Cluster {
             state.now += TICK;
             let now = state.now;
             for delivery in state.in_flight.extract_if(.., |delivery| delivery.due <= now) {
-                self.executor.spawn((delivery.serve)(self.stores[&delivery.region].api.clone()));
+                self.executor.spawn((delivery.serve)(self.stores[&delivery.region].server.clone()));
             }
             drop(state);
             self.net.time.set(now);
@@ -191,6 +199,33 @@ impl Elsewhere for Net {
         let request = BatchRollbackRequest { context: None, start_version, keys: vec![key.into()] };
         Box::pin(async move {
             net.insist(region, request).await.error.map_or(Ok(()), |error| Err(error.into()))
+        })
+    }
+}
+
+impl txn::Cluster for Net {
+    fn timestamp(&self) -> Asking<TimeStamp> {
+        Box::pin(std::future::ready(Ok(Net::timestamp(self).into())))
+    }
+
+    fn scan_locks(&self, request: ScanLockRequest) -> Asking<RegionLocks> {
+        let (net, (letter, next_key)) = (self.clone(), scanned_region(&request));
+        Box::pin(async move {
+            let response = net.insist(region_of(&[letter]), request).await;
+            Ok(RegionLocks { response, next_key })
+        })
+    }
+
+    fn resolve_locks(&self, request: ResolveLockRequest) -> Asking<()> {
+        let net = self.clone();
+        Box::pin(async move {
+            for (region, keys) in by_region(request.keys.clone()) {
+                let part = ResolveLockRequest { keys, ..request.clone() };
+                if let Some(error) = net.insist(region, part).await.error {
+                    return Err(error.into());
+                }
+            }
+            Ok(())
         })
     }
 }

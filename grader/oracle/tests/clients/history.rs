@@ -66,6 +66,10 @@ pub(crate) enum Event {
     By(Sender),
     /// It has locked a key again in order to write it.
     LockedAgain,
+    /// It is pessimistic, and has read its keys without locking them.
+    ReadWithoutLock,
+    /// Its client has called `commit` again, after an error.
+    RepeatedCommit,
     /// Its client has paused for longer than its pessimistic locks live.
     OutlivedItsLocks,
     /// Its client has rolled back after a commit that may have succeeded.
@@ -229,6 +233,8 @@ fn check_atomic(start: u64, txn: &Txn, commits: &[Commit]) -> Result<(), Broken>
     let own: Vec<&Commit> = commits.iter().filter(|(_, _, write)| write.start == start).collect();
     let at = own.first().map(|(_, at, _)| *at);
     let is_as_told = match &txn.outcome {
+        // The client cannot know which of its commits has taken effect.
+        Some(Outcome::Committed(_)) if txn.events.contains(&Event::RepeatedCommit) => at.is_some(),
         Some(Outcome::Committed(told)) => at == Some(told.get()),
         Some(Outcome::Aborted(_)) => at.is_none(),
         _ => true,

@@ -22,7 +22,7 @@
 //! | `client` | the coordinator's driver, which adds the Go client's fields and pessimistic locks |
 //! | `resolver` | what the Go client does about another transaction's lock |
 //! | `rust_client`, `collector` | the Rust client; the garbage collection of Go 2.0.7 and Rust |
-//! | `sender` | the kinds of clients, and the handlers that a server runs for each |
+//! | `sender` | the kinds of clients, and the way of their calls to a server's handlers |
 //! | `cluster`, `net` | the stores; the network, the clock and the timestamp oracle |
 //! | `history`, `rpc` | the record of a run and its rules; the text form of calls |
 //! | `stories` | scripted calls without randomness, for the workarounds of the servers |
@@ -176,6 +176,8 @@ fn mixed_clients_keep_each_others_transactions_whole() {
             &[OutlivedItsLocks, Committed],
             &[OutlivedItsLocks, ReleasedWithoutKeys],
             &[RollbackAfterUnknownOutcome, RollbackRefused],
+            &[ReadWithoutLock, Committed],
+            &[RepeatedCommit, Committed],
             &[By(Go), RegionResolvedByRust],
             &[By(Own), RegionResolvedByRust],
             &[AskedAtAbandonedPrimary, Committed],

@@ -12,15 +12,13 @@ use futures_util::future::BoxFuture;
 use prost::Message;
 use sim::failure::Failure;
 use sim::rng::Rng;
-use txn::TxnApi;
 use txn::timer::{Sleep, Timer};
 use txn_suite::harness::world::ms;
 
 use crate::history::{Event, History};
 use crate::project4::time::ManualTime;
-use crate::project4::tricky::Tricky;
 use crate::rpc::Rpc;
-use crate::sender::Sender;
+use crate::sender::{Sender, Server};
 
 /// The step of the clock, in milliseconds. It is coarse, so that many calls race in a store.
 pub(crate) const TICK: u64 = 25;
@@ -48,7 +46,7 @@ pub(crate) struct Delivery {
     pub due: u64,
     pub region: u64,
     /// Executes the request and sends the answer.
-    pub serve: Box<dyn FnOnce(TxnApi<Tricky>) -> BoxFuture<'static, ()> + Send>,
+    pub serve: Box<dyn FnOnce(Server) -> BoxFuture<'static, ()> + Send>,
 }
 
 pub(crate) struct State {
@@ -135,9 +133,18 @@ impl Net {
     }
 
     /// Sends a request once. Returns `None` if there is no answer.
-    pub async fn call<Q: Rpc>(&self, region: u64, mut request: Q) -> Option<Q::Response> {
+    pub async fn call<Q: Rpc>(&self, region: u64, request: Q) -> Option<Q::Response> {
+        self.deliver(region, request, self.chance(self.faults().losses)).await
+    }
+
+    /// Sends a request once. If it `is_lost`, there is no answer, whether it arrives or not.
+    pub async fn deliver<Q: Rpc>(
+        &self,
+        region: u64,
+        mut request: Q,
+        is_lost: bool,
+    ) -> Option<Q::Response> {
         request.set_region(region);
-        let is_lost = self.chance(self.faults().losses);
         let (delay, fate) = match is_lost.then(|| self.between(0, 4)) {
             None => (Some(self.between(0, if self.chance(8) { 500 } else { 2 * TICK })), ""),
             Some(0) => (None, ""),
@@ -147,9 +154,9 @@ impl Net {
         let answer = Arc::new(OnceLock::new());
         if let Some(delay) = delay {
             let (net, answer) = (self.clone(), answer.clone());
-            let serve = move |api| -> BoxFuture<'static, ()> {
+            let serve = move |server| -> BoxFuture<'static, ()> {
                 Box::pin(async move {
-                    let response = net.serve(&api, region, &request, fate).await;
+                    let response = net.serve(&server, region, &request, fate).await;
                     answer.get_or_init(|| response);
                 })
             };
@@ -181,12 +188,12 @@ impl Net {
     /// Executes a request, and adds it to the history.
     async fn serve<Q: Rpc>(
         &self,
-        api: &TxnApi<Tricky>,
+        server: &Server,
         region: u64,
         request: &Q,
         fate: &str,
     ) -> Option<Q::Response> {
-        let answer = self.sender.handle(api, Q::METHOD, &request.encode_to_vec()).await;
+        let answer = server.handle(self.sender, Q::METHOD, &request.encode_to_vec()).await;
         let (txns, asked) = (request.txns(), request.text());
         let State { now, history, .. } = &mut *self.state();
         let bytes = match answer {

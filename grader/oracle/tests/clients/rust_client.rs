@@ -6,12 +6,13 @@
 //! - The time to live of a pessimistic lock counts from the transaction's start. So an owner can
 //!   live longer than its locks, and an old one takes locks that have already expired.
 //! - It sets neither `min_commit_ts` nor `max_commit_ts`.
-//! - It gives up after a few tries. The program then rolls back, even if it may have committed.
+//! - It gives up after a few tries. The program then commits again, or rolls back, even if it may
+//!   have committed.
 //! - It applies a status to the owner's locks in a whole region, whichever lock it has met.
 //!
-//! The program follows the advice of `docs/src/clients.md`. It reads with `get_for_update` in a
-//! pessimistic transaction, rolls back if a call fails while it holds locks, and takes only a key
-//! error as proof that a commit has failed.
+//! In a pessimistic transaction, the program reads with `get_for_update` or with a plain `get`. It rolls
+//! back if a call fails while it holds locks, and takes only a key error as proof that a commit has
+//! failed.
 
 use std::collections::BTreeMap;
 
@@ -74,9 +75,9 @@ impl RustTransaction {
         }
     }
 
-    /// Reads a key in order to change it. A pessimistic transaction locks it.
-    pub async fn read(&mut self, key: &Key) -> Result<Value, CallError> {
-        let (at, value) = if self.options.is_pessimistic {
+    /// Reads a key. With `for_update`, a pessimistic transaction locks it.
+    pub async fn read(&mut self, key: &Key, for_update: bool) -> Result<Value, CallError> {
+        let (at, value) = if self.options.is_pessimistic && for_update {
             let value = self.lock(key, true).await?;
             (self.for_update_ts, value)
         } else {
@@ -120,9 +121,14 @@ impl RustTransaction {
         Ok(is_found.then(|| response.values[0].to_vec()))
     }
 
-    /// Commits and records the outcome. Rolls back after any error.
+    /// Commits and records the outcome. Rolls back after the last error.
     pub async fn commit(&self) {
-        let commit_ts = match self.decide().await {
+        let mut decided = self.decide().await;
+        while matches!(decided, Err(CallError::GaveUp)) && self.net.chance(50) {
+            self.net.note(self.start, Event::RepeatedCommit);
+            decided = self.decide().await;
+        }
+        let commit_ts = match decided {
             Ok(commit_ts) => commit_ts,
             Err(CallError::Key(why)) => return self.abort(why).await,
             Err(CallError::GaveUp) => {
@@ -158,6 +164,12 @@ impl RustTransaction {
             return Ok(answers.iter().map(|answer| answer.min_commit_ts).fold(0, u64::max));
         }
         let commit_ts = self.net.timestamp();
+        // The network alone would rarely lose all tries of this call.
+        if self.net.faults().losses > 0 && self.net.chance(30) {
+            let request = requests::commit(self.start, commit_ts, &[&self.keys[0]]);
+            self.net.deliver(region_of(&self.keys[0]), request, true).await;
+            return Err(CallError::GaveUp);
+        }
         self.commit_keys(&[&self.keys[0]], commit_ts).await?;
         Ok(commit_ts)
     }

@@ -1,9 +1,9 @@
-//! The programs that call a store, and the handlers that a server chooses for each of them.
+//! The programs that call a store, and the way of their calls to its handlers.
 
 use prost::Message;
 use serde_bytes::ByteBuf;
-use txn::TxnApi;
 use txn::api::respond;
+use txn::{Caller, Handlers, TxnApi, Workarounds};
 
 use crate::project4::subject::call;
 use crate::project4::tricky::Tricky;
@@ -26,30 +26,53 @@ pub(crate) enum Sender {
 impl Sender {
     pub const CLIENTS: [Sender; 4] = [Sender::Go, Sender::OldGo, Sender::Rust, Sender::Own];
 
-    /// Runs the handler that a server runs for this sender. Our own client has the user agent of
-    /// the Rust client. The servers' own choice needs gRPC, so these tests cannot call it.
+    /// Returns what a server makes of this sender's user agent.
+    fn caller(self) -> Caller {
+        match self {
+            Sender::Go | Sender::OldGo => Caller::Other,
+            Sender::Rust => Caller::Rust,
+            Sender::Own => Caller::Own,
+            Sender::Store => Caller::Store,
+        }
+    }
+}
+
+/// The handlers of a store, as a server has them.
+#[derive(Clone)]
+pub(crate) struct Server {
+    pub api: TxnApi<Tricky>,
+    pub workarounds: Workarounds,
+}
+
+impl Server {
+    pub fn handlers(&self, caller: Caller) -> Handlers<Tricky> {
+        self.workarounds.handlers(self.api.clone(), caller)
+    }
+
+    /// Decodes a request, runs its handler, and encodes the response.
     pub async fn handle(
-        self,
-        api: &TxnApi<Tricky>,
+        &self,
+        sender: Sender,
         method: &str,
         request: &[u8],
     ) -> standalone::Result<ByteBuf> {
-        use Sender::{Go, OldGo, Own, Rust};
         macro_rules! run {
             ($handler:ident) => {{
                 let request = Message::decode(request).expect("a client has encoded it");
-                Ok(respond(api.$handler(request).await)?.encode_to_vec().into())
+                let answer = self.handlers(sender.caller()).$handler(request).await;
+                Ok(respond(answer)?.encode_to_vec().into())
             }};
         }
-        match (method, self) {
-            ("KvPrewrite", _) => run!(prewrite_as_tikv),
-            ("KvResolveLock", _) => run!(resolve_lock_by_primary),
-            ("KvCheckTxnStatus", Rust | Own) => run!(check_txn_status_with_grace),
-            ("KvCheckTxnStatus", _) => run!(check_txn_status_as_tikv),
-            ("KvBatchRollback", Rust | Own) => run!(batch_rollback_primary_first),
-            ("KVPessimisticRollback", Go | OldGo) => run!(pessimistic_rollback_with_records),
-            ("KvCheckSecondaryLocks", Go | OldGo) => run!(check_secondary_locks_by_primary),
-            _ => call(api, method, request).await,
+        match method {
+            "KvPrewrite" => run!(kv_prewrite),
+            "KvCommit" => run!(kv_commit),
+            "KvPessimisticLock" => run!(kv_pessimistic_lock),
+            "KVPessimisticRollback" => run!(kv_pessimistic_rollback),
+            "KvBatchRollback" => run!(kv_batch_rollback),
+            "KvCheckTxnStatus" => run!(kv_check_txn_status),
+            "KvCheckSecondaryLocks" => run!(kv_check_secondary_locks),
+            "KvResolveLock" => run!(kv_resolve_lock),
+            _ => call(&self.api, method, request).await,
         }
     }
 }

@@ -14,10 +14,9 @@ use standalone::Storage;
 
 use crate::api::checks::can_be_locked;
 use crate::api::{TxnApi, context, is_indefinite};
-use crate::commands::{self, Decided};
+use crate::commands::{self, Decided, PrewriteRules};
 use crate::concurrency::MemoryLocks;
 use crate::mvcc::{Lock, LockKind};
-use crate::workarounds::{last_unchecked_commit, locks_only_checked_keys};
 use crate::{Result, TimeStamp};
 
 impl<S: Storage> TxnApi<S> {
@@ -27,7 +26,7 @@ impl<S: Storage> TxnApi<S> {
         &self,
         context: &Context,
         request: &PrewriteRequest,
-        is_server: bool,
+        rules: &dyn PrewriteRules,
     ) -> Result<PrewriteResponse> {
         loop {
             self.wait_until_synced(context.region_id).await?;
@@ -40,21 +39,19 @@ impl<S: Storage> TxnApi<S> {
                         return Ok(Decided::only(None));
                     }
                     let attempt = self.read_in_prewrite(request).and_then(|()| {
-                        let mut lowest = floor(request);
-                        if is_server {
-                            lowest = lowest.max(last_unchecked_commit(reader, request)?.next());
-                        }
-                        let chosen = if locks_only_checked_keys(request) {
-                            lowest
-                        } else {
+                        let lowest = floor(request).max(rules.lowest_commit_ts(reader, request)?);
+                        let chosen = if rules.needs_promise(request) {
                             promised.insert(self.promise(request, lowest)).min_commit_ts()
+                        } else {
+                            lowest
                         };
                         // Above the client's limit, the transaction continues as an ordinary one.
                         let allowed =
                             request.max_commit_ts == 0 || chosen.get() <= request.max_commit_ts;
                         commands::prewrite(reader, request, allowed.then_some(chosen))
                     });
-                    let decided = commands::unless_repeated(reader, request, attempt)?;
+                    let attempt = commands::unless_repeated(reader, request, attempt);
+                    let decided = rules.review(reader, request, attempt)?;
                     Ok(Decided::new(decided.modifies, Some(decided.response)))
                 })
                 .await;

@@ -1,20 +1,22 @@
 //! Questions at `alice`, which the transaction has given up as its primary.
 
 use proto::kvrpcpb::{
-    Action, CheckTxnStatusRequest, CleanupRequest, CleanupResponse, PrewriteRequest,
+    Action, CheckTxnStatusRequest, CleanupRequest, CleanupResponse, PessimisticLockRequest,
+    PrewriteRequest,
 };
-use txn::{Error, Result};
+use txn::{Caller, Error, Result};
 use txn_suite::harness::world::{check, ms};
 
 use super::{
-    COMMIT, LATE, SOON, START, World, go_lock, question_about_pessimistic_lock, write, write_async,
+    COMMIT, LATE, SOON, START, World, go_lock, question_about_pessimistic_lock, rust_lock, write,
+    write_async,
 };
 
 impl World {
     fn cleanup_at_alice(&mut self, current_ts: u64) -> Result<CleanupResponse> {
         let key = "alice".into();
         let request = CleanupRequest { context: None, key, start_version: START, current_ts };
-        self.call(b"alice", async move |api| api.cleanup_by_primary(request).await)
+        self.serve(b"alice", Caller::Java, |store| store.kv_cleanup(request))
     }
 }
 
@@ -111,9 +113,64 @@ fn the_rust_client_gets_past_an_abandoned_primary_that_is_locked_again() {
         world.lock(go_lock(b"bob", b"alice", START)).unwrap();
         world.lock(go_lock(b"alice", b"carol", START + 1)).unwrap();
         let [.., question] = questions(now);
-        let ask =
-            async move |api: super::world::Api| api.check_txn_status_with_grace(question).await;
-        assert_eq!(world.call(b"alice", ask).unwrap().lock_ttl, lock_ttl);
+        let status = world.serve(b"alice", Caller::Rust, |it| it.kv_check_txn_status(question));
+        assert_eq!(status.unwrap().lock_ttl, lock_ttl);
         assert_eq!(world.value(b"alice"), left);
+    }
+}
+
+/// Leaves expired locks, each of which names the next key as its primary. The last key is the real
+/// primary, and lives for `lock_ttl`.
+fn with_changes_of_primary(keys: &[&[u8]], lock_ttl: u64) -> World {
+    let mut world = World::new();
+    for pair in keys.windows(2) {
+        world.lock(rust_lock(pair[0], pair[1], START)).unwrap();
+    }
+    let primary = keys[keys.len() - 1];
+    world.lock(PessimisticLockRequest { lock_ttl, ..rust_lock(primary, primary, START) }).unwrap();
+    world
+}
+
+const CHAINS: [&[&[u8]]; 2] = [&[b"alice", b"carol"], &[b"alice", b"bob", b"carol"]];
+
+#[test]
+fn a_live_transaction_survives_changes_of_its_primary() {
+    const RENEWED_TTL: u64 = 600_000;
+    for keys in CHAINS {
+        let mut world = with_changes_of_primary(keys, RENEWED_TTL);
+        for caller in [Caller::Rust, Caller::Own, Caller::Java, Caller::Other] {
+            for question in questions(LATE) {
+                let status = world.serve(b"alice", caller, |it| it.kv_check_txn_status(question));
+                assert_eq!(status.unwrap().lock_ttl, RENEWED_TTL, "{caller:?}");
+            }
+        }
+        let answer = world.cleanup_at_alice(LATE);
+        assert!(matches!(&answer, Err(Error::Key(error)) if error.locked.is_some()), "{answer:?}");
+        assert!(keys.iter().all(|key| world.value(key) == "locked"));
+    }
+}
+
+#[test]
+fn a_dead_transaction_ends_after_changes_of_its_primary() {
+    for keys in CHAINS {
+        for question in questions(LATE).into_iter().chain(questions(u64::MAX)) {
+            let mut world = with_changes_of_primary(keys, 3_000);
+            let status = world.status(question).unwrap();
+            assert_eq!((status.lock_info, status.commit_version), (None, 0));
+            assert_eq!([world.value(b"alice"), world.value(b"carol")], ["absent", "absent"]);
+        }
+    }
+}
+
+#[test]
+fn pessimistic_locks_that_name_each_other_last_for_their_own_time_to_live() {
+    for (now, left) in [(SOON, "locked"), (LATE, "absent")] {
+        let mut world = World::new();
+        world.lock(go_lock(b"alice", b"bob", START)).unwrap();
+        world.lock(go_lock(b"bob", b"alice", START)).unwrap();
+        let [.., question] = questions(now);
+        world.status(question).unwrap();
+        assert_eq!(world.value(b"alice"), left);
+        assert!(world.questions() <= 8);
     }
 }

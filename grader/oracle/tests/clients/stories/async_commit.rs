@@ -1,7 +1,7 @@
 //! Transactions whose commit timestamp the stores choose.
 
 use proto::kvrpcpb::{CheckSecondaryLocksRequest, CheckSecondaryLocksResponse, PrewriteRequest};
-use txn::Result;
+use txn::{Caller, Result};
 use txn_suite::harness::protocol::Fault;
 use txn_suite::harness::world::{check, prewrite, put, rollback};
 
@@ -35,14 +35,12 @@ impl World {
     fn check_bob_as_go(&mut self) -> Result<CheckSecondaryLocksResponse> {
         let keys = vec!["bob".into()];
         let request = CheckSecondaryLocksRequest { context: None, keys, start_version: START };
-        self.call(b"bob", async move |api| api.check_secondary_locks_by_primary(request).await)
+        self.serve(b"bob", Caller::Other, |store| store.kv_check_secondary_locks(request))
     }
 
     fn roll_back_alice(&mut self) -> Result<()> {
         let request = rollback(START, &[b"alice"]);
-        self.call(b"alice", async move |api| {
-            api.batch_rollback_primary_first(request).await.map(drop)
-        })
+        self.serve(b"alice", Caller::Rust, |store| store.kv_batch_rollback(request)).map(drop)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Another client removes a pessimistic lock, and its owner then locks the key again.
 
 use proto::kvrpcpb::{Action, MvccInfo, PessimisticRollbackRequest};
-use txn::Error;
+use txn::{Caller, Error};
 use txn_suite::harness::world::ms;
 
 use super::{LATE, START, World, go_lock, question_about_pessimistic_lock, rust_lock, write};
@@ -22,10 +22,7 @@ impl World {
         let keys = keys.iter().map(|&key| key.into()).collect();
         let request =
             PessimisticRollbackRequest { context: None, start_version: START, for_update_ts, keys };
-        let release = async move |api: super::world::Api| {
-            api.pessimistic_rollback_with_records(request).await
-        };
-        self.call(b"alice", release).unwrap();
+        self.serve(b"alice", Caller::Other, |it| it.kv_pessimistic_rollback(request)).unwrap();
     }
 }
 

@@ -5,10 +5,12 @@
 
 mod abandoned_primary;
 mod async_commit;
+mod blind_locks;
 mod deletion;
 mod lost_locks;
 mod own_client;
 mod own_primary;
+mod second_commit;
 mod world;
 
 use proto::kvrpcpb::{

@@ -4,14 +4,15 @@
 use std::collections::VecDeque;
 
 use proto::metapb::Peer;
+use txn::TxnApi;
 use txn::api::respond;
 use txn::client::{Answer, Client, Config, Effect, Outcome, Request, Response};
 
-use super::world::Api;
 use super::{COMMIT, LATE, START, World, go_lock, write};
 use crate::cluster::{LETTERS, region_at};
+use crate::project4::tricky::Tricky;
 
-async fn serve(api: Api, request: Request) -> Response {
+async fn serve(api: TxnApi<Tricky>, request: Request) -> Response {
     match request {
         Request::Prewrite(r) => Response::Prewrite(respond(api.kv_prewrite(r).await).unwrap()),
         Request::Commit(r) => Response::Commit(api.kv_commit(r).await.unwrap()),
@@ -41,7 +42,7 @@ impl World {
                 }
                 Effect::Send { id, store, request } => {
                     let letter = LETTERS[usize::try_from(store).unwrap() - 1];
-                    let response = self.call(&[letter], |api| serve(api, *request));
+                    let response = self.call(&[letter], |store| serve(store.api, *request));
                     client.answered(id, Answer::Response(Box::new(response)), 0);
                 }
             }

@@ -1,7 +1,7 @@
 //! Requests that would give a prewritten lock another outcome than its primary has.
 
 use proto::kvrpcpb::{Mutation, PrewriteRequest, ResolveLockRequest, TxnInfo};
-use txn::{Error, Result};
+use txn::{Caller, Error, Result};
 use txn_suite::harness::protocol::Fault;
 use txn_suite::harness::world::{prewrite_under, put, resolve, rollback};
 
@@ -9,14 +9,12 @@ use super::{COMMIT, SOON, START, World, is_stale_command, pessimistic, write, wr
 
 impl World {
     fn resolve(&mut self, key: &[u8], request: ResolveLockRequest) -> Result<()> {
-        self.call(key, async move |api| api.resolve_lock_by_primary(request).await.map(drop))
+        self.serve(key, Caller::Other, |store| store.kv_resolve_lock(request)).map(drop)
     }
 
     fn roll_back_as_rust(&mut self, keys: &[&[u8]]) -> Result<()> {
         let request = rollback(START, keys);
-        self.call(keys[0], async move |api| {
-            api.batch_rollback_primary_first(request).await.map(drop)
-        })
+        self.serve(keys[0], Caller::Rust, |store| store.kv_batch_rollback(request)).map(drop)
     }
 }
 
@@ -54,7 +52,7 @@ fn a_resolve_ends_an_undecided_transaction_at_its_primary() {
         world.resolve(b"bob", resolve(START, 0)).unwrap();
         assert_eq!(world.value(b"bob"), "absent");
         let late = write(b"alice", b"alice");
-        let answer = world.call(b"alice", async move |api| api.kv_prewrite(late).await).unwrap();
+        let answer = world.call(b"alice", async move |it| it.api.kv_prewrite(late).await).unwrap();
         assert!(answer.errors.first().is_some_and(|error| error.conflict.is_some()), "{answer:?}");
     }
 }

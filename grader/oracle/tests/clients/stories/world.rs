@@ -7,22 +7,23 @@ use std::sync::{Arc, OnceLock, mpsc};
 use proto::kvrpcpb::{
     CheckSecondaryLocksRequest, CheckSecondaryLocksResponse, CheckTxnStatusRequest,
     CheckTxnStatusResponse, KeyError, MvccGetByKeyRequest, MvccInfo, PessimisticLockRequest,
-    PrewriteRequest, PrewriteResponse,
+    PrewriteRequest, PrewriteResponse, ResolveLockRequest, ScanLockRequest,
 };
 use sim::executor::Executor;
 use standalone::MemStorage;
 use standalone::latches::Latches;
 use txn::api::{Asking, Elsewhere};
 use txn::timer::Timer as _;
-use txn::{Concurrency, Result, TxnApi};
+use txn::{
+    Caller, Cluster, Concurrency, Handlers, RegionLocks, Result, TimeStamp, TxnApi, Workarounds,
+};
 use txn_suite::harness::world::{commit, get, ms, rollback};
 
-use super::START;
-use crate::cluster::{LETTERS, region_of};
+use super::{SOON, START};
+use crate::cluster::{LETTERS, by_region, region_of, scanned_region};
 use crate::project4::time::ManualTime;
 use crate::project4::tricky::{Inner, Tricky};
-
-pub(super) type Api = TxnApi<Tricky>;
+use crate::sender::Server;
 
 /// The time after which a call counts as stuck, and the step of the clock, in milliseconds.
 const PATIENCE_MS: u64 = 10_000;
@@ -31,23 +32,24 @@ const TICK_MS: u64 = 10;
 /// The calls between the stores.
 #[derive(Clone, Default)]
 pub(super) struct Links {
-    stores: Arc<OnceLock<BTreeMap<u64, Api>>>,
+    stores: Arc<OnceLock<BTreeMap<u64, Server>>>,
     time: ManualTime,
     /// The time that a call takes for each of its keys, in milliseconds.
     delay_ms: Arc<AtomicU64>,
     questions: Arc<AtomicUsize>,
+    scans: Arc<AtomicUsize>,
     /// True if the stores refuse each other's rollbacks, as on a full disk.
     refuses_rollbacks: Arc<AtomicBool>,
 }
 
 impl Links {
-    fn store(&self, key: &[u8]) -> Api {
+    fn store(&self, key: &[u8]) -> Server {
         self.stores.get().expect("the world has started")[&region_of(key)].clone()
     }
 
-    async fn reach(&self, key: &[u8]) -> Api {
+    async fn reach(&self, key: &[u8]) -> Handlers<Tricky> {
         self.time.sleep(self.delay_ms.load(Ordering::Relaxed)).await;
-        self.store(key)
+        self.store(key).handlers(Caller::Store)
     }
 }
 
@@ -86,7 +88,34 @@ impl Elsewhere for Links {
         let links = self.clone();
         links.questions.fetch_add(1, Ordering::Relaxed);
         Box::pin(async move {
-            links.reach(&request.primary_key).await.check_txn_status_as_tikv(request).await
+            links.reach(&request.primary_key).await.kv_check_txn_status(request).await
+        })
+    }
+}
+
+/// The oracle's time is always `SOON`.
+impl Cluster for Links {
+    fn timestamp(&self) -> Asking<TimeStamp> {
+        Box::pin(std::future::ready(Ok(SOON.into())))
+    }
+
+    fn scan_locks(&self, request: ScanLockRequest) -> Asking<RegionLocks> {
+        let (letter, next_key) = scanned_region(&request);
+        let api = self.store(&[letter]).api;
+        self.scans.fetch_add(1, Ordering::Relaxed);
+        Box::pin(
+            async move { Ok(RegionLocks { response: api.kv_scan_lock(request).await?, next_key }) },
+        )
+    }
+
+    fn resolve_locks(&self, request: ResolveLockRequest) -> Asking<()> {
+        let links = self.clone();
+        Box::pin(async move {
+            for keys in by_region(request.keys.clone()).into_values() {
+                let store = links.reach(&keys[0]).await;
+                store.kv_resolve_lock(ResolveLockRequest { keys, ..request.clone() }).await?;
+            }
+            Ok(())
         })
     }
 }
@@ -135,7 +164,9 @@ impl World {
             let storage = Tricky::new(Inner::Memory(MemStorage::new()));
             let (shared, timer) = (Arc::new(storage.clone()), Arc::new(links.time.clone()));
             let api = TxnApi::new(shared, Latches::new(), Concurrency::new(), timer);
-            stores.insert(region_of(&[letter]), api.with_elsewhere(elsewhere(links.clone())));
+            let api = api.with_elsewhere(elsewhere(links.clone()));
+            let workarounds = Workarounds::in_cluster(Arc::new(links.clone()));
+            stores.insert(region_of(&[letter]), Server { api, workarounds });
             storages.insert(region_of(&[letter]), storage);
         }
         links.stores.get_or_init(|| stores);
@@ -159,11 +190,26 @@ impl World {
         self.links.questions.load(Ordering::Relaxed)
     }
 
+    /// Returns the number of pages of locks that stores have asked for.
+    pub(super) fn scans(&self) -> usize {
+        self.links.scans.load(Ordering::Relaxed)
+    }
+
+    /// Works like [`World::call`], with the handlers that a server runs for this caller.
+    pub(super) fn serve<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
+        &mut self,
+        key: &[u8],
+        caller: Caller,
+        call: impl FnOnce(Handlers<Tricky>) -> F,
+    ) -> T {
+        self.call(key, |store| call(store.handlers(caller)))
+    }
+
     /// Starts a call to the store of `key`. It runs beside the next [`World::call`].
     pub(super) fn begin<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
         &mut self,
         key: &[u8],
-        call: impl FnOnce(Api) -> F,
+        call: impl FnOnce(Server) -> F,
     ) -> mpsc::Receiver<T> {
         let (call, (sender, answer)) = (call(self.links.store(key)), mpsc::channel());
         self.executor.spawn(async move { drop(sender.send(call.await)) });
@@ -174,7 +220,7 @@ impl World {
     pub(super) fn call<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
         &mut self,
         key: &[u8],
-        call: impl FnOnce(Api) -> F,
+        call: impl FnOnce(Server) -> F,
     ) -> T {
         let answer = self.begin(key, call);
         for _ in 0..PATIENCE_MS / TICK_MS {
@@ -188,20 +234,20 @@ impl World {
 
     pub(super) fn lock(&mut self, request: PessimisticLockRequest) -> Result<()> {
         let key = request.mutations[0].key.clone();
-        self.call(&key, async move |api| api.kv_pessimistic_lock(request).await.map(drop))
+        self.call(&key, async move |store| store.api.kv_pessimistic_lock(request).await.map(drop))
     }
 
     /// Sends a prewrite that must succeed.
     pub(super) fn prewrite(&mut self, request: PrewriteRequest) -> PrewriteResponse {
         let key = request.mutations[0].key.clone();
-        let answer = self.call(&key, async move |api| api.prewrite_as_tikv(request).await).unwrap();
+        let answer = self.serve(&key, Caller::Other, |store| store.kv_prewrite(request)).unwrap();
         assert_eq!(answer.errors, []);
         answer
     }
 
     pub(super) fn commit(&mut self, key: &[u8], commit_ts: u64) -> Result<()> {
         let request = commit(START, commit_ts, &[key]);
-        self.call(key, async move |api| api.kv_commit(request).await.map(drop))
+        self.call(key, async move |store| store.api.kv_commit(request).await.map(drop))
     }
 
     pub(super) fn status(
@@ -209,12 +255,12 @@ impl World {
         request: CheckTxnStatusRequest,
     ) -> Result<CheckTxnStatusResponse> {
         let key = request.primary_key.clone();
-        self.call(&key, async move |api| api.check_txn_status_as_tikv(request).await)
+        self.serve(&key, Caller::Other, |store| store.kv_check_txn_status(request))
     }
 
     pub(super) fn stored(&mut self, key: &[u8]) -> MvccInfo {
         let request = MvccGetByKeyRequest { context: None, key: key.to_vec().into() };
-        let answer = self.call(key, async move |api| api.mvcc_get_by_key(request).await);
+        let answer = self.call(key, async move |store| store.api.mvcc_get_by_key(request).await);
         answer.unwrap().info.unwrap_or_default()
     }
 
@@ -224,7 +270,7 @@ impl World {
             return "locked".into();
         }
         let request = get(key, ms(1_000_000));
-        let answer = self.call(key, async move |api| api.kv_get(request).await).unwrap();
+        let answer = self.call(key, async move |store| store.api.kv_get(request).await).unwrap();
         if answer.not_found { "absent".into() } else { answer.value.escape_ascii().to_string() }
     }
 }

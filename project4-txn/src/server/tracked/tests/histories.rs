@@ -5,6 +5,7 @@ use sim::rng::Rng;
 
 use super::*;
 use crate::api::respond;
+use crate::{Caller, Workarounds};
 
 const SEEDS: u64 = 20;
 const CALLS: usize = 300;
@@ -22,12 +23,12 @@ struct Twins {
 /// Makes a call at both twins, and compares the responses.
 macro_rules! compare {
     ($twins:ident, $call:ident, $request:expr) => {
-        compare!($twins, $call, $call, $request)
+        compare!($twins, $call, $twins.plain.txn, $request)
     };
-    ($twins:ident, $call:ident, $handler:ident, $request:expr) => {{
+    ($twins:ident, $call:ident, $handlers:expr, $request:expr) => {{
         let request = $request;
         let response = $twins.skipping.service.$call(Request::new(request.clone())).await;
-        let expected = respond($twins.plain.txn.$handler(request.clone()).await);
+        let expected = respond($handlers.$call(request.clone()).await);
         assert_eq!(response.unwrap().into_inner(), expected.unwrap(), "{request:?}");
     }};
 }
@@ -85,7 +86,8 @@ impl Twins {
             pessimistic_actions: if is_pessimistic { vec![1] } else { Vec::new() },
             ..Default::default()
         };
-        compare!(self, kv_prewrite, prewrite_as_tikv, prewrite);
+        let handlers = Workarounds::default().handlers(self.plain.txn.clone(), Caller::Other);
+        compare!(self, kv_prewrite, handlers, prewrite);
         if self.rng.chance(10) {
             let commit_version = start_version.max(for_update_ts) + 1;
             let keys = keys.clone();
