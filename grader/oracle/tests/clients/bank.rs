@@ -155,7 +155,7 @@ async fn rust_transfer(net: &Net) {
         for account in &accounts {
             values.push(txn.read(account, for_update).await?);
         }
-        if is_pessimistic && net.chance(25) {
+        if is_pessimistic && net.chance(40) {
             net.sleep(net.between(TTL, 2 * TTL)).await;
             net.note(txn.start, Event::OutlivedItsLocks);
         }
