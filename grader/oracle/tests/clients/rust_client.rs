@@ -164,10 +164,11 @@ impl RustTransaction {
             return Ok(answers.iter().map(|answer| answer.min_commit_ts).fold(0, u64::max));
         }
         let commit_ts = self.net.timestamp();
-        // The network alone would rarely lose all tries of this call.
+        // The network alone would rarely fail all tries of this call. It ends with a timeout, or at
+        // once with a broken connection, before others have resolved the secondaries.
         if self.net.faults().losses > 0 && self.net.chance(30) {
             let request = requests::commit(self.start, commit_ts, &[&self.keys[0]]);
-            self.net.deliver(region_of(&self.keys[0]), request, true).await;
+            self.net.deliver(region_of(&self.keys[0]), request, self.net.chance(40)).await;
             return Err(CallError::GaveUp);
         }
         self.commit_keys(&[&self.keys[0]], commit_ts).await?;
