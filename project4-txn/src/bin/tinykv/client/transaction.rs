@@ -41,6 +41,10 @@ pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// it must finish before they expire.
 const MAX_TRANSACTION_BYTES: usize = 8 << 20;
 
+/// The maximum number of a scan's locked keys in one read. A read asks for all its keys again after
+/// each transaction that it has resolved.
+const MAX_LOCKED_KEYS_PER_READ: usize = 16;
+
 /// The reason why a transaction failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Failed {
@@ -245,8 +249,8 @@ impl Txn {
                     None => found.push((pair.key.to_vec(), pair.value.to_vec())),
                 }
             }
-            if !locked.is_empty() {
-                let read = self.read(&locked).await?.into_iter();
+            for part in locked.chunks(MAX_LOCKED_KEYS_PER_READ) {
+                let read = self.read(part).await?.into_iter();
                 // The caller applies the transaction's own writes later.
                 found.extend(read.filter_map(|(key, value)| Some((key, value?))));
             }
