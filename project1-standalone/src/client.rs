@@ -78,7 +78,8 @@ async fn find_leader(pd: &str, key: &str) -> Result<(Context, String)> {
 
 async fn connect(address: &str) -> Result<Channel> {
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
-        .map_err(|_| format!("{address} is not an address: use HOST:PORT"))?;
+        .map_err(|_| format!("{address} is not an address: use HOST:PORT"))?
+        .user_agent(standalone::server::net::OWN_AGENT)?;
     let connected = endpoint.connect_timeout(CALL_TIMEOUT).timeout(CALL_TIMEOUT).connect().await;
     Ok(connected.map_err(|_| format!("no server answers at {address}: start it first"))?)
 }

@@ -9,6 +9,7 @@ use proto::pdpb::{
     GetAllStoresRequest, GetMembersRequest, GetRegionRequest, GetRegionResponse, RequestHeader,
 };
 use proto::tikvpb::tikv_client::TikvClient;
+use standalone::server::net::OWN_AGENT;
 use tonic::transport::{Channel, Endpoint};
 
 /// The time limit for changes that the cluster makes by itself.
@@ -38,7 +39,9 @@ pub async fn connect(address: &str) -> Channel {
 impl Pd {
     /// Connects to a PD that is ready.
     pub async fn connect(address: &str) -> Pd {
-        let mut client = PdClient::new(endpoint(address).connect_lazy());
+        // The Rust client would get a stand-in for an unknown leader.
+        let endpoint = endpoint(address).user_agent(OWN_AGENT).expect("a valid header");
+        let mut client = PdClient::new(endpoint.connect_lazy());
         let members = client.get_members(GetMembersRequest::default()).await.expect("PD answers");
         let cluster_id = members.into_inner().header.expect("it has a header").cluster_id;
         Pd { client, header: RequestHeader { cluster_id, ..Default::default() } }

@@ -32,7 +32,11 @@ pub const SAFE_POINT_KEY: &[u8] = b"/tidb/store/gcworker/saved_safe_point";
 
 /// Returns one service for one port, with the calls of PD and the two etcd calls.
 pub fn with_etcd<P: Pd>(pd: P) -> impl GrpcService {
-    let pd = Arc::new(pd);
+    shared_with_etcd(Arc::new(pd))
+}
+
+/// Works like [`with_etcd`], for a PD that has other users.
+pub(crate) fn shared_with_etcd<P: Pd>(pd: Arc<P>) -> impl GrpcService {
     let etcd = Arc::new(Etcd { pd: pd.clone() });
     ServiceRouter {
         takes: |path| path.starts_with("/etcdserverpb.KV/"),

@@ -46,6 +46,8 @@ mod tso;
 
 pub use cluster::{Cluster, Placed, TIKV_VERSION, Topology};
 #[cfg(feature = "server")]
+pub(crate) use etcd::shared_with_etcd;
+#[cfg(feature = "server")]
 pub use etcd::{SAFE_POINT_KEY, for_pd, with_etcd};
 pub use ledger::{Entry, Ledger};
 pub use query::query_region;

@@ -12,6 +12,7 @@
 //! - [`grpc`]: sockets, limits and streams.
 //! - [`TikvService`]: the store's service over any [`Storage`](crate::Storage). It knows neither
 //!   regions nor disks, so it also works with a replicated storage.
+//! - [`workarounds`]: the answers that keep the Rust and Python clients from losing data.
 //! - [`DataDir`]: locks the data directory for one process, and checks that its files are complete
 //!   and their format is known.
 //! - [`GroupCommit`]: one fsync for many waiting writes.
@@ -46,6 +47,7 @@ mod signal;
 mod standalone;
 mod stop;
 mod task;
+pub mod workarounds;
 
 pub use clock::SystemClock;
 pub use data_dir::{DataDir, Layout, lost_file};

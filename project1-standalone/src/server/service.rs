@@ -10,6 +10,7 @@
 //! | this machine's data is damaged | status DataLoss | tries ten times, then reports it |
 //! | the disk failed: *indefinite*, a write may have happened | status Unavailable | the same |
 //! | a raw scan has reached the reserved last region | status OutOfRange | reports it |
+//! | a raw scan would miss the pairs of [other regions](super::workarounds) | a status | reports it |
 //! | the call is not served here | status Unimplemented | reports it |
 //!
 //! Batch gets, checksums and scans are special because official clients do not read the error in
@@ -23,10 +24,11 @@
 //! next compare-and-swap would read the old value and overwrite a swap that it never saw. So every
 //! write runs to its end in its own task, even if no client waits for it.
 
+use bytes::Bytes;
 use prost::Message;
 use proto::kvrpcpb::{
     BufferBatchGetRequest, BufferBatchGetResponse, FlushRequest, FlushResponse, KeyError, KeyRange,
-    KvPair, RawBatchDeleteRequest, RawBatchDeleteResponse, RawBatchGetRequest, RawBatchGetResponse,
+    RawBatchDeleteRequest, RawBatchDeleteResponse, RawBatchGetRequest, RawBatchGetResponse,
     RawBatchPutRequest, RawBatchPutResponse, RawBatchScanRequest, RawBatchScanResponse,
     RawCasRequest, RawCasResponse, RawChecksumRequest, RawChecksumResponse, RawDeleteRangeRequest,
     RawDeleteRangeResponse, RawDeleteRequest, RawDeleteResponse, RawGetKeyTtlRequest,
@@ -40,6 +42,8 @@ use proto::tikvpb::{BatchCommandsRequest, BatchCommandsResponse};
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::grpc::as_scan;
+use super::workarounds::{Remote, Sender};
 use super::{
     Call, Commands, GrpcService, Pairs, Stop, answer_commands, final_refusal, on_blocking_thread,
     unserved, with_commands,
@@ -56,19 +60,21 @@ pub const MAX_REQUEST_LEN: usize = 64 << 20;
 /// UNIMPLEMENTED. Clones share all state.
 pub struct TikvService<S> {
     raw: RawApi<S>,
+    /// The other stores, if there are any.
+    remote: Option<Remote>,
     stop: Stop,
 }
 
 impl<S> Clone for TikvService<S> {
     fn clone(&self) -> Self {
-        TikvService { raw: self.raw.clone(), stop: self.stop.clone() }
+        TikvService { raw: self.raw.clone(), remote: self.remote.clone(), stop: self.stop.clone() }
     }
 }
 
 impl<S: Storage> TikvService<S> {
     /// Creates the service of these handlers. Its streams end with their clients.
     pub fn new(raw: RawApi<S>) -> Self {
-        TikvService { raw, stop: Stop::new() }
+        TikvService { raw, remote: None, stop: Stop::new() }
     }
 
     /// Makes the streams end with `stop`. Without this, a shutdown waits
@@ -76,6 +82,12 @@ impl<S: Storage> TikvService<S> {
     #[must_use]
     pub fn with_stop(self, stop: Stop) -> Self {
         TikvService { stop, ..self }
+    }
+
+    /// Lets raw scans read the other stores of a cluster; see [`workarounds`](super::workarounds).
+    #[must_use]
+    pub fn with_remote(self, remote: Remote) -> Self {
+        TikvService { remote: Some(remote), ..self }
     }
 
     /// Returns the service for tonic's server, with our limit for requests.
@@ -142,6 +154,13 @@ fn wraps(request: &RawScanRequest) -> bool {
     !request.reverse && request.start_key >= TAIL_START[..] && !request.end_key.is_empty()
 }
 
+/// Returns the batch that has only this scan.
+fn as_batch(scan: RawScanRequest) -> RawBatchScanRequest {
+    let RawScanRequest { context, start_key, limit, key_only, cf, reverse, end_key } = scan;
+    let ranges = vec![KeyRange { start_key, end_key }];
+    RawBatchScanRequest { context, ranges, each_limit: limit, key_only, cf, reverse }
+}
+
 /// Returns true if the key is in the last region, which is always empty. The handlers refuse such
 /// keys. But some clients read the key where a region begins, so a read of one key finds nothing.
 fn is_in_tail(key: &[u8]) -> bool {
@@ -164,19 +183,27 @@ impl<S: Storage> TikvService<S> {
         answer(Call::of(&request).to_the_end(run(self.raw.clone(), request.into_inner())).await)
     }
 
-    /// Runs scans on a separate thread. `answer` makes the response from their pairs.
-    async fn scan<R: Message + 'static>(
+    /// Runs scans on a separate thread. Returns their pairs, and the result of `RawApi::scan_into`.
+    async fn scan(
         &self,
         call: Call,
         request: RawBatchScanRequest,
-        answer: fn(Vec<KvPair>) -> R,
-    ) -> Result<R> {
-        let (raw, mut pairs) = (self.raw.clone(), Pairs::new(call.clone()));
-        call.scan(async move {
-            raw.scan_into(request, &mut pairs).await?;
-            Ok(answer(pairs.finish()))
+    ) -> Result<(Pairs, Option<Bytes>)> {
+        let (raw, mut pairs) = (self.raw.clone(), Pairs::new(call));
+        let read = async move {
+            let next_region_start = raw.scan_into(request, &mut pairs).await?;
+            Ok((pairs, next_region_start))
+        };
+        as_scan(Box::pin(read)).await?
+    }
+
+    /// Returns the access to other regions, for a scan whose sender would miss their pairs.
+    fn remote(&self) -> Result<&Remote, Status> {
+        self.remote.as_ref().ok_or_else(|| {
+            Status::unavailable(
+                "this store does not have all keys of the scan: create a new client",
+            )
         })
-        .await
     }
 }
 
@@ -213,30 +240,51 @@ impl<S: Storage> Tikv for TikvService<S> {
     }
 
     async fn raw_scan(&self, request: Request<RawScanRequest>) -> Answer<RawScanResponse> {
-        let (call, request) = (Call::of(&request), request.into_inner());
-        if wraps(&request) {
+        let (sender, scan) = (Sender::of(request.metadata().as_ref()), request.get_ref());
+        if wraps(scan) {
             return Err(Status::out_of_range(
                 "the scan ends in the reserved last region, from nine ff bytes on: give it a lower end",
             ));
         }
-        let RawScanRequest { context, start_key, limit, key_only, cf, reverse, end_key } = request;
-        let ranges = vec![KeyRange { start_key, end_key }];
-        let scan =
-            RawBatchScanRequest { context, ranges, each_limit: limit, key_only, cf, reverse };
-        let read = self.scan(call, scan, |kvs| RawScanResponse { kvs, ..Default::default() }).await;
+        let read = self.scan(Call::of(&request), as_batch(scan.clone())).await;
         // A region error is not enough here, because the Python client ignores that, too.
-        match refusal_of(&read) {
-            Some(reason) => Err(Status::invalid_argument(reason)),
-            None => answer(read),
+        if let Some(reason) = refusal_of(&read) {
+            return Err(Status::invalid_argument(reason));
         }
+        let (mut pairs, next_region_start) = match read {
+            Ok(read) => read,
+            Err(Error::Region(_)) if sender == Sender::Python && !scan.reverse => {
+                return self.remote()?.scan_named_region(request).await.map(Response::new);
+            }
+            Err(error) => return answer(Err(error)),
+        };
+        match (sender, next_region_start) {
+            (Sender::Rust, Some(start_key)) => {
+                let limit = scan.limit - u32::try_from(pairs.count()).unwrap_or(scan.limit);
+                let rest = RawScanRequest { start_key, limit, ..scan.clone() };
+                self.remote()?.scan_into(rest, &mut pairs).await?;
+            }
+            (Sender::OtherTonic, Some(_)) => {
+                return Err(Status::invalid_argument(
+                    "the scan continues in another region, where this client may miss it: give it an end key",
+                ));
+            }
+            _ => {}
+        }
+        Ok(Response::new(RawScanResponse { kvs: pairs.finish(), ..Default::default() }))
     }
 
     async fn raw_batch_scan(
         &self,
         request: Request<RawBatchScanRequest>,
     ) -> Answer<RawBatchScanResponse> {
-        let response = |kvs| RawBatchScanResponse { kvs, ..Default::default() };
-        answer(self.scan(Call::of(&request), request.into_inner(), response).await)
+        let read = self.scan(Call::of(&request), request.into_inner()).await;
+        answer(
+            read.map(|(pairs, _)| RawBatchScanResponse {
+                kvs: pairs.finish(),
+                ..Default::default()
+            }),
+        )
     }
 
     async fn raw_checksum(

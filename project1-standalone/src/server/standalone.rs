@@ -9,11 +9,12 @@ use tokio::task::{JoinSet, spawn_blocking};
 
 use super::holes::HOLES;
 use super::net::Listener;
+use super::workarounds::with_stand_in;
 use super::{DataDir, GroupCommit, Layout, Stop, SystemClock, TikvService, damage_of};
 use crate::clock::Clock as _;
 use crate::engine::{Engine, ExpiryCheck, Options};
 use crate::latches::Latches;
-use crate::pd::{Cluster, Ledger, PdService, SoloRegions, with_etcd};
+use crate::pd::{Cluster, Ledger, PdService, SoloRegions};
 use crate::raw::RawApi;
 use crate::{Error, Result, StandaloneStorage};
 
@@ -110,7 +111,7 @@ impl Standalone {
         serving.spawn(
             store.serve(TikvService::new(raw).with_stop(stop.clone()).into_service(), stop.clone()),
         );
-        serving.spawn(pd.serve(with_etcd(scheduler), stop.clone()));
+        serving.spawn(pd.serve(with_stand_in(scheduler, &addr.to_string()), stop.clone()));
         serving.spawn(remove_expired(engine.clone(), stop.clone()));
         let place = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
         tracing::info!(%addr, %pd_addr, data = place, "serving");

@@ -6,9 +6,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use standalone::latches::Latches;
-use standalone::pd::{for_pd, with_etcd};
+use standalone::pd::for_pd;
 use standalone::raw::RawApi;
 use standalone::server::net::{GRACE, Listener};
+use standalone::server::workarounds::{Remote, with_checked_hints, with_stand_in};
 use standalone::server::{DataDir, Layout, ServiceRouter, Stop, SystemClock, TikvService, task};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -154,12 +155,13 @@ impl Member {
         };
         let storage = RaftStorage::new(inputs.clone()).in_cluster(topology.cluster_id);
         let storage = Arc::new(storage.on_store(config.id));
-        let pd = with_etcd(MemberPd::new(topology, inputs.clone(), stop.clone()));
+        let remote = Remote::new(topology.clone());
+        let pd = with_stand_in(MemberPd::new(topology, inputs.clone(), stop.clone()), own);
         let raw = RawApi::new(storage, Latches::new(), Arc::new(SystemClock));
-        let raw = TikvService::new(raw).with_stop(stop.clone());
+        let raw = TikvService::new(raw).with_stop(stop.clone()).with_remote(remote.clone());
+        let raw = with_checked_hints(raw.into_service(), remote);
         let stores = StoreService::new(neighbours, inputs.clone(), stop.clone()).into_server();
-        let clients =
-            ServiceRouter { takes: for_pd, first: pd.clone(), second: raw.into_service() };
+        let clients = ServiceRouter { takes: for_pd, first: pd.clone(), second: raw };
         let all = ServiceRouter { takes: between_stores, first: stores, second: clients };
 
         let mut serving = JoinSet::new();

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use proto::metapb::Store;
 use proto::pdpb::pd_server::Pd;
 use proto::pdpb::{
@@ -22,16 +23,19 @@ use proto::pdpb::{
     GetGcSafePointResponse, GetGcStateRequest, GetGcStateResponse, GetMembersRequest,
     GetMembersResponse, GetRegionByIdRequest, GetRegionRequest, GetRegionResponse, GetStoreRequest,
     GetStoreResponse, IsBootstrappedRequest, IsBootstrappedResponse, Member, QueryRegionRequest,
-    QueryRegionResponse, ScanRegionsRequest, ScanRegionsResponse, ScatterRegionRequest,
-    ScatterRegionResponse, TsoRequest, TsoResponse, UpdateGcSafePointRequest,
+    QueryRegionResponse, RequestHeader, ScanRegionsRequest, ScanRegionsResponse,
+    ScatterRegionRequest, ScatterRegionResponse, TsoRequest, TsoResponse, UpdateGcSafePointRequest,
     UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
 };
 use standalone::pd::{Cluster, Ledger, PdService, Placed, TIKV_VERSION, Topology};
-use standalone::server::{Stop, task};
+use standalone::server::workarounds::Directory;
+use standalone::server::{Security, Stop, task};
 use tokio::sync::watch;
 use tonic::codegen::BoxStream;
+use tonic::transport::Endpoint;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::endpoint;
 use super::group::Word;
 use super::inputs::Inputs;
 use crate::RaftStorage;
@@ -68,6 +72,11 @@ pub(super) struct PeerTopology {
 }
 
 impl PeerTopology {
+    #[expect(clippy::unnecessary_wraps, reason = "it is the type of the requests' field")]
+    fn header(&self) -> Option<RequestHeader> {
+        Some(RequestHeader { cluster_id: self.cluster_id, ..Default::default() })
+    }
+
     fn member(&self, store: u64) -> Member {
         let address = self.addresses.get(&store).cloned().unwrap_or_default();
         let urls = vec![format!("http://{address}")];
@@ -103,6 +112,29 @@ impl Topology for PeerTopology {
             stores: self.addresses.iter().map(store).collect(),
             regions: vec![Placed { region: first, leader }, Placed { region: tail, leader }],
         })
+    }
+}
+
+#[tonic::async_trait]
+impl Directory for PeerTopology {
+    async fn region_of(&self, region_key: Bytes) -> Result<GetRegionResponse, Status> {
+        let ask = GetRegionRequest { header: self.header(), region_key, ..Default::default() };
+        Ok(self.cluster().await.get_region(&ask))
+    }
+
+    async fn region_with_id(&self, region_id: u64) -> Result<GetRegionResponse, Status> {
+        let ask = GetRegionByIdRequest { header: self.header(), region_id, ..Default::default() };
+        let answer = self.cluster().await.get_region_by_id(&ask);
+        match answer.header.as_ref().and_then(|header| header.error.as_ref()) {
+            Some(error) => Err(Status::not_found(&error.message)),
+            None => Ok(answer),
+        }
+    }
+
+    async fn endpoint_of(&self, store_id: u64) -> Result<Endpoint, Status> {
+        let unknown = || Status::not_found(format!("no store has the id {store_id}"));
+        let address = self.addresses.get(&store_id).ok_or_else(unknown)?;
+        endpoint(address, &Security::default()).map_err(|error| Status::from_error(error.into()))
     }
 }
 

@@ -8,6 +8,7 @@ use multiraft::process::AnyError;
 use multiraft::raftstore::server::{Clients, Handles, Options, Served, Settings, StoreServer};
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
+use standalone::server::workarounds::Remote;
 use standalone::server::{SystemClock, TikvService, task};
 
 use super::last_timestamp::LastTimestamp;
@@ -91,9 +92,10 @@ fn serve(
         txn: txn.clone(),
         last_lock_count: Arc::default(),
     });
+    let raw = TikvService::new(raw).with_remote(Remote::new(pd.clone()));
     let regions = Regions { storage: replicated, inputs, pd, leaderships };
     let times = measured::register(&registry).expect("a store's registry is its own");
-    let service = TxnService::new(TikvService::new(raw), txn, stop)
+    let service = TxnService::new(raw, txn, stop)
         .with_regions(regions)
         .with_tracker(tracker)
         .with_metric(times.clone())

@@ -10,9 +10,10 @@ use proto::kvrpcpb::Context;
 use raftkv::server::Shrinker;
 use standalone::engine::Engine;
 use standalone::latches::Latches;
-use standalone::pd::{Cluster, Entry, Ledger, PdService, SoloRegions, with_etcd};
+use standalone::pd::{Cluster, Entry, Ledger, PdService, SoloRegions};
 use standalone::raw::RawApi;
 use standalone::server::net::Listener;
+use standalone::server::workarounds::with_stand_in;
 use standalone::server::{
     DataDir, GroupCommit, Stop, SystemClock, TikvService, damage_of, open, task,
 };
@@ -139,7 +140,7 @@ impl Solo {
         let mut serving = JoinSet::new();
         serving.spawn(task(collect(sweeper, concurrency, stop.clone())));
         serving.spawn(task(store.serve(service.into_service(), stop.clone())));
-        serving.spawn(task(pd.serve(with_etcd(scheduler), stop.clone())));
+        serving.spawn(task(pd.serve(with_stand_in(scheduler, &addr.to_string()), stop.clone())));
         let place = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
         tracing::info!(%addr, %pd_addr, data = place, "serving");
         Ok(Solo { addr, pd_addr, stop, serving, storage, engine, _shrinker: shrinker, _data: data })

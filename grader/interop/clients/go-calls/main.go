@@ -1,5 +1,5 @@
 // Command calls makes one call of the official Go client for each line of its input. The test's
-// changes/caller.rs has the format.
+// caller.rs has the format.
 //
 // Usage: calls PD_ADDRESS
 //

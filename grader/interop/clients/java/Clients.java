@@ -335,7 +335,7 @@ public final class Clients {
     }
   }
 
-  /** Makes one call for each line of the input. The test's `changes/caller.rs` has the format. */
+  /** Makes one call for each line of the input. The test's `caller.rs` has the format. */
   private static final class Calls {
     private final RawKVClient raw;
     private final Transactions transactions;

@@ -103,14 +103,7 @@ class PurePython(Task):
 
 
 class Official(Task):
-    """Uses `tikv-client`.
-
-    After a store has failed, this client has a fault: `commit`, `batch_put` and `batch_delete` may
-    succeed without sending anything for the regions that the store led. So this task reads each
-    transaction back before it counts it as acknowledged. All keys of a transaction are in one
-    region, so the fault affects either all of them or none. Scans ignore errors of regions, so they
-    run only at the end.
-    """
+    """Uses `tikv-client`."""
 
     async def patiently(self, name, call):
         """Repeats a call until it succeeds."""
@@ -147,11 +140,9 @@ class OfficialRaw(Official):
             check(f"raw get({key})", found, self.values.get(key))
 
     async def finish(self):
-        for n in range(200):  # This also finds the present leaders for the scan.
-            key = self.key(n)
-            found = await self.patiently("raw get", lambda: self.client.get(key))
-            check(f"raw get({key})", found, self.values.get(key))
-        found = await self.client.scan(self.prefix, self.end, 1000)
+        found = await self.patiently(
+            "raw scan", lambda: self.client.scan(self.prefix, self.end, 1000)
+        )
         check("raw scan", found, sorted(self.values.items()))
         self.scans += 1
 
@@ -159,7 +150,6 @@ class OfficialRaw(Official):
 class OfficialTransactions(Official):
     async def run(self):
         self.client = await official.TransactionClient.connect(self.pd)
-        self.unsent = 0
         # One transaction in all regions, while all stores run.
         pairs = {self.key(n): b"start" for n in range(200)}
         await self.patiently("first transaction", lambda: self.commit(pairs, False))
@@ -191,15 +181,8 @@ class OfficialTransactions(Official):
     async def round(self, n):
         value = b"value %d" % n
         pairs = {self.key(n): value, self.key(n + 10): value}
-        old = {key: self.values[key] for key in pairs}
-        while True:
-            await self.patiently("transaction", lambda: self.commit(pairs, n % 2 == 1))
-            found = await self.patiently("get", lambda: self.read(pairs))
-            if found != old:
-                break
-            self.unsent += 1  # The client's fault; see above.
-            if time.monotonic() > self.until + PATIENCE:
-                raise Wrong(f"commit of {pairs} has no effect")
+        await self.patiently("transaction", lambda: self.commit(pairs, n % 2 == 1))
+        found = await self.patiently("get", lambda: self.read(pairs))
         check("get after commit", found, pairs)
         self.values.update(pairs)
         self.writes += 1
@@ -254,7 +237,7 @@ async def pure_call(client, name, first, second=None, value=None):
 
 
 async def answer(call):
-    """Makes one call for each line of the input. The test's `changes/caller.rs` has the format."""
+    """Makes one call for each line of the input. The test's `caller.rs` has the format."""
     bounds = {b"NONE": None, b"TAIL": b"\xff" * 10}
     while line := await asyncio.to_thread(sys.stdin.buffer.readline):
         try:
@@ -296,7 +279,7 @@ async def main():
     print(
         f"ok: {time.monotonic() - began:.0f} s; tikv-client: {raw.writes} raw writes,"
         f" {txn.writes} transactions, {raw.scans + txn.scans} scans,"
-        f" {raw.repeated + txn.repeated} calls repeated, {txn.unsent} commits not sent,"
+        f" {raw.repeated + txn.repeated} calls repeated,"
         f" longest {max(raw.longest, txn.longest):.1f} s;"
         f" tikv-python: {pure.writes} raw writes, {pure.scans} scans, longest {pure.longest:.1f} s",
         flush=True,

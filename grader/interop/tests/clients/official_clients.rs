@@ -10,7 +10,8 @@
 //! refusals, and its kvproto is newer than the Rust client's.
 //!
 //! `changes` lets each client follow a split, a new leader or a moved copy, and `programs` compares
-//! the short programs of the Rust client with a map.
+//! the short programs of the Rust client with a map. `outages` and `scans` check that the Rust and
+//! Python clients get a right result or an error.
 //!
 //! `.ci/run clients` runs the tests. `OFFICIAL_CLIENTS_SECONDS=20` makes them shorter:
 //!
@@ -18,9 +19,12 @@
 //! cargo test -p interop --test main -- official_clients --ignored --nocapture
 //! ```
 
+mod caller;
 mod changes;
+mod outages;
 mod programs;
 mod refusals;
+mod scans;
 mod still;
 
 use std::fs;

@@ -5,15 +5,17 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use proto::kvrpcpb::{KvPair, RawBatchGetRequest, RawBatchScanRequest};
 
 use super::{Scan, bounds};
 use crate::clock::{Clock, UnixSeconds};
 use crate::engine::{Direction, parse_cf};
+use crate::keys::KeyRange;
 use crate::raw::{RawApi, check_key, context};
 use crate::server::Pairs;
-use crate::storage::StorageReader as _;
-use crate::{Result, Storage, keys};
+use crate::storage::StorageReader;
+use crate::{Error, Result, Storage, keys};
 
 /// A clock that stands still.
 struct Moment(UnixSeconds);
@@ -24,16 +26,31 @@ impl Clock for Moment {
     }
 }
 
+/// Returns the end key of the reader's region, if `range` can have keys after it.
+fn region_end_within(reader: &impl StorageReader, range: &KeyRange) -> Result<Option<Bytes>> {
+    // A scan from the range's other end would then start outside the region.
+    match reader.check_start(range, Direction::Reverse) {
+        Ok(()) => Ok(None),
+        Err(Error::Region(error)) => match error.key_not_in_region {
+            Some(outside) => Ok(Some(outside.end_key)),
+            None => Err(Error::Region(error)),
+        },
+        Err(error) => Err(error),
+    }
+}
+
 impl<S: Storage> RawApi<S> {
-    /// Works like [`RawApi::raw_batch_scan`], but adds the pairs to `pairs`.
+    /// Works like [`RawApi::raw_batch_scan`], but adds the pairs to `pairs`. If a forward scan without
+    /// an end key has stopped at the region's end, returns the key at which it would continue.
     pub(crate) async fn scan_into(
         &self,
         request: RawBatchScanRequest,
         pairs: &mut Pairs,
-    ) -> Result<()> {
+    ) -> Result<Option<Bytes>> {
         let cf = parse_cf(&request.cf)?;
         let reader = self.storage.reader(&context(request.context.as_ref())).await?;
         let api = RawApi { clock: Arc::new(Moment(self.clock.now())), ..self.clone() };
+        let mut next_region_start = None;
         for wanted in &request.ranges {
             let (mut range, direction) =
                 bounds(&wanted.start_key, &wanted.end_key, request.reverse);
@@ -53,8 +70,11 @@ impl<S: Storage> RawApi<S> {
                 }
                 missing -= limit;
             }
+            if missing > 0 && direction == Direction::Forward && wanted.end_key.is_empty() {
+                next_region_start = region_end_within(&reader, &range)?;
+            }
         }
-        Ok(())
+        Ok(next_region_start)
     }
 
     /// Works like [`RawApi::raw_batch_get`], but adds the pairs to `pairs`.

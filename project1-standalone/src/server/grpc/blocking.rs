@@ -20,6 +20,7 @@ use std::sync::LazyLock;
 use std::task::Poll;
 use std::{mem, thread};
 
+use futures_util::future::BoxFuture;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
@@ -72,6 +73,14 @@ pub async fn on_blocking_thread<T: Send + 'static>(
         doing: "finish a long call",
         what: format!("this is a bug: {panic}"),
     })
+}
+
+/// Runs a read whose answer may be large on a separate thread, as one of the few.
+pub(in crate::server) async fn as_scan<T: Send + 'static>(
+    read: BoxFuture<'static, T>,
+) -> Result<T> {
+    // A long request is already one of the few, and must not wait for a second place.
+    if is_blocking_thread() { Ok(read.await) } else { on_blocking_thread(few_at_once(read)).await }
 }
 
 /// Runs `read`, but only while it is one of the [`MIN_SCAN_PERMITS`]. While `read` waits for

@@ -33,7 +33,7 @@ use prost::Message;
 use tokio::sync::{OwnedSemaphorePermit as Permit, Semaphore};
 use tonic::{Request, Status};
 
-use super::blocking::{few_at_once, is_blocking_thread, on_blocking_thread};
+use super::blocking::{as_scan, few_at_once, is_blocking_thread, on_blocking_thread};
 use super::weight::{MAX_WEIGHT, Weight};
 use crate::Error;
 use crate::raw::MAX_ANSWER_LEN;
@@ -282,13 +282,7 @@ impl Call {
         R: Message + 'static,
         E: From<Error> + Send + 'static,
     {
-        let read: BoxFuture<_> = Box::pin(async move { self.fit(read.await?) });
-        // A long request is already one of the few, and must not wait for a second place.
-        if is_blocking_thread() {
-            read.await
-        } else {
-            on_blocking_thread(few_at_once(read)).await?
-        }
+        as_scan(Box::pin(async move { self.fit(read.await?) })).await?
     }
 
     /// Drops an answer that does not fit, before it waits anywhere.

@@ -29,10 +29,13 @@ mod unserved;
 mod weight;
 mod wire;
 
+pub(super) use batch::PATH as BATCH_PATH;
 pub use batch::{Commands, answer_commands, final_refusal, unserved, with_commands};
+pub(super) use blocking::as_scan;
 pub use blocking::on_blocking_thread;
 pub use budget::Call;
 pub use pairs::Pairs;
 pub use router::{GrpcService, ServiceRouter};
 pub use security::{Security, SecurityFlags};
 pub use time_limit::TimeLimit;
+pub(super) use wire::{PREFIX_LEN, prefix};

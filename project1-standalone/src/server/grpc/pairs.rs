@@ -29,6 +29,7 @@ pub struct Pairs {
     decoded: Vec<KvPair>,
     /// The encoded length of all pairs, at most [`MAX_ANSWER_LEN`].
     encoded_bytes: usize,
+    count: usize,
 }
 
 impl Pairs {
@@ -44,6 +45,7 @@ impl Pairs {
             open_chunk: Vec::new(),
             decoded: Vec::new(),
             encoded_bytes: 0,
+            count: 0,
         }
     }
 
@@ -55,6 +57,7 @@ impl Pairs {
     pub fn add(&mut self, mut portion: Vec<KvPair>) -> Result<()> {
         let len = message::encoded_len_repeated(PAIRS_FIELD_NUMBER, &portion);
         self.encoded_bytes += len;
+        self.count += portion.len();
         if self.encoded_bytes > MAX_ANSWER_LEN {
             return Err(Error::AnswerTooLarge { limit: MAX_ANSWER_LEN });
         }
@@ -69,6 +72,11 @@ impl Pairs {
             self.chunks.push(mem::take(&mut self.open_chunk).into());
         }
         Ok(())
+    }
+
+    /// Returns the number of pairs so far.
+    pub(crate) fn count(&self) -> usize {
+        self.count
     }
 
     /// Returns the list for the handler's answer. It is empty if the call comes from a connection,

@@ -13,7 +13,7 @@ use tonic::codegen::http::{HeaderMap, HeaderValue, Response, header};
 use tonic::metadata::MetadataValue;
 
 /// The length of a message's prefix, in bytes.
-pub(super) const PREFIX_LEN: usize = 5;
+pub(in crate::server) const PREFIX_LEN: usize = 5;
 
 /// The length from which a part of an answer is sent as it is. Shorter parts are joined.
 const LARGE_PART_BYTES: usize = 16 << 10;
@@ -118,7 +118,7 @@ impl Incoming {
 }
 
 /// Returns the prefix of a message of `len` bytes.
-pub(super) fn prefix(len: usize) -> Vec<u8> {
+pub(in crate::server) fn prefix(len: usize) -> Vec<u8> {
     let mut prefix = Vec::with_capacity(PREFIX_LEN + if len < LARGE_PART_BYTES { len } else { 0 });
     prefix.put_u8(0);
     prefix.put_u32(u32::try_from(len).expect("our limits are far below 4 GiB"));

@@ -10,9 +10,11 @@ use std::iter::successors;
 use std::path::Path;
 use std::time::Duration;
 
+use bytes::Bytes;
 use proto::pdpb::pd_client::PdClient;
 use proto::pdpb::{self, ErrorType, RequestHeader, ResponseHeader};
 use raftkv::server::endpoint;
+use standalone::server::workarounds::Directory;
 use standalone::server::{Security, task, with_causes};
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -275,5 +277,27 @@ impl Pd {
     /// Returns the header that every request needs.
     pub fn header(&self) -> RequestHeader {
         RequestHeader { cluster_id: self.cluster_id, ..Default::default() }
+    }
+}
+
+#[tonic::async_trait]
+impl Directory for Pd {
+    async fn region_of(&self, region_key: Bytes) -> Result<pdpb::GetRegionResponse, Status> {
+        let header = Some(self.header());
+        let ask = pdpb::GetRegionRequest { header, region_key, ..Default::default() };
+        Ok(self.call(async |client| client.get_region(ask).await).await?)
+    }
+
+    async fn region_with_id(&self, region_id: u64) -> Result<pdpb::GetRegionResponse, Status> {
+        let header = Some(self.header());
+        let ask = pdpb::GetRegionByIdRequest { header, region_id, ..Default::default() };
+        Ok(self.call(async |client| client.get_region_by_id(ask).await).await?)
+    }
+
+    async fn endpoint_of(&self, store_id: u64) -> Result<Endpoint, Status> {
+        let ask = pdpb::GetStoreRequest { header: Some(self.header()), store_id };
+        let store = self.call(async |client| client.get_store(ask).await).await?.store;
+        let endpoint = self.endpoint(&store.unwrap_or_default().address);
+        endpoint.map_err(|error| Status::from_error(error.into()))
     }
 }

@@ -15,6 +15,7 @@ use raftkv::server::{
 use standalone::pd::TIKV_VERSION;
 pub use standalone::server::GrpcService as Clients;
 use standalone::server::net::Listener;
+use standalone::server::workarounds::{Remote, with_checked_hints};
 use standalone::server::{DataDir, Layout, ServiceRouter, Stop, task};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -225,6 +226,7 @@ impl StoreServer {
             registry: metrics.registry().clone(),
         };
         let Served { clients, pages: more } = clients(handles);
+        let clients = with_checked_hints(clients, Remote::new(pd.clone()));
         let stores = StoreService::new(neighbours, inputs.clone(), stop.clone()).into_server();
         let all = ServiceRouter { takes: between_stores, first: stores, second: clients };
         let mut serving = JoinSet::new();

@@ -16,7 +16,8 @@
 //!
 //! **Holding.** The cluster answers at once, even if a region's leader is unknown. Official clients
 //! cope better with a late answer than with an incomplete one. So [`Service`] asks again for up to
-//! a second before it sends such an answer.
+//! a second before it sends such an answer. The Rust client would lose writes even then, so it is sent
+//! to `stand_in` instead.
 
 mod config;
 mod disk;
@@ -26,6 +27,7 @@ mod local;
 mod member;
 mod recover;
 mod service;
+mod stand_in;
 mod start;
 mod status;
 

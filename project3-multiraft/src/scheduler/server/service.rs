@@ -34,7 +34,8 @@ use proto::pdpb::{
     UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
 };
 use raftkv::server::number;
-use standalone::pd::{answer_queries, with_etcd};
+use standalone::pd::answer_queries;
+use standalone::server::workarounds::with_stand_in;
 use standalone::server::{GrpcService, Security, Stop, task};
 use tokio::sync::mpsc;
 use tonic::codegen::BoxStream;
@@ -42,6 +43,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::DIALLED;
 use super::driver::{Driver, MAX_QUEUED_ORDERS, Order, Times};
+use super::stand_in::WithStandIn;
 use crate::raftstore::raw_splits::RAW_ONLY;
 use crate::raftstore::server::record::STAMP;
 use crate::scheduler::replicated::Needs;
@@ -74,7 +76,10 @@ impl Service {
     /// Messages may be larger than tonic's default limit, for example the report of a batch split.
     /// The limit is that of `with_etcd`.
     pub fn into_server(self) -> impl GrpcService {
-        with_etcd(self)
+        let url = self.member.client_urls.first().map_or("", String::as_str);
+        let address = url.split_once("://").map_or(url, |(_, address)| address).to_owned();
+        let security = self.security.clone();
+        WithStandIn::new(with_stand_in(self, &address), address, security)
     }
 
     /// Returns [`Driver::answer`] as a response.

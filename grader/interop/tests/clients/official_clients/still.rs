@@ -152,6 +152,26 @@ impl StillCluster {
         self.stores.push(added.await.id);
     }
 
+    /// Kills a store with SIGKILL.
+    pub(super) fn kill(&mut self, store: usize) {
+        self.processes.kill(store);
+    }
+
+    /// Kills the scheduler with SIGKILL.
+    pub(super) fn kill_scheduler(&mut self) {
+        self.processes.kill_scheduler();
+    }
+
+    /// Restarts a store that was killed.
+    pub(super) fn revive(&mut self, store: usize) {
+        block_in_place(|| self.processes.revive(store));
+    }
+
+    /// Returns the address of the leader of a raw key's region, and the context for requests.
+    pub(super) async fn route(&self, key: &str) -> (String, Context) {
+        until("a leader", async || self.pd.leader(key.as_bytes()).await).await
+    }
+
     /// Starts the removal of a store. Its process keeps running.
     pub(super) fn remove_store(&self, store: usize) {
         let output = self.ctl(&["remove-store", &self.stores[store].to_string()]);

@@ -59,7 +59,7 @@ use refusal::Refusals;
 pub use refusal::{final_refusal, unserved};
 
 /// The path of the method.
-pub(super) const PATH: &str = "/tikvpb.Tikv/BatchCommands";
+pub(in crate::server) const PATH: &str = "/tikvpb.Tikv/BatchCommands";
 
 /// The maximum number of answers in one frame.
 const MAX_ANSWERS_PER_FRAME: usize = 64;

@@ -4,7 +4,6 @@
 //! its stores. Then the region changes, and the client makes one call. Each client goes through all
 //! combinations of a [`Change`] and one of its [`Call`]s, and gets no second attempt.
 
-mod caller;
 mod ends;
 
 use std::process::Command;
@@ -14,9 +13,9 @@ use interop::pd::Leader;
 use proto::kvrpcpb::{CommitRequest, Mutation, PrewriteRequest};
 use tikv_client::{TimestampExt as _, TransactionClient};
 
+use super::caller::{Caller, Program};
 use super::still::StillCluster;
 use crate::clients::languages::{GoClient, go_calls, java_program, python_program};
-use caller::{Caller, Program};
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Change {
@@ -73,10 +72,6 @@ const TXN_CALLS: &[Call] = &[
     (Action::Put, Keys::Locked),
 ];
 
-/// A combination that a client cannot follow. "Faults of the clients" in `docs/src/clients.md` says
-/// why. The test fails if it succeeds.
-type Fault = (Change, Call);
-
 /// One change and one call, in a region of their own.
 struct Case {
     change: Change,
@@ -130,7 +125,7 @@ impl Scene {
     }
 
     /// Goes through all combinations with these lists of calls.
-    async fn follow_each_change(&mut self, calls: &[&[Call]], faults: &[Fault]) {
+    async fn follow_each_change(&mut self, calls: &[&[Call]]) {
         let mut failures = Vec::new();
         for (round, changes) in ROUNDS.into_iter().enumerate() {
             let mut cases = Vec::new();
@@ -142,13 +137,8 @@ impl Scene {
             self.prepare(&cases).await;
             self.change(&cases).await;
             for case in &cases {
-                let combination = (case.change, case.call);
-                match (self.follow(case).await, faults.contains(&combination)) {
-                    (Err(why), false) => failures.push(format!("{combination:?}: {why}")),
-                    (Ok(()), true) => {
-                        failures.push(format!("{combination:?} is no longer a fault"));
-                    }
-                    _ => {}
+                if let Err(why) = self.follow(case).await {
+                    failures.push(format!("{:?}: {why}", (case.change, case.call)));
                 }
             }
         }
@@ -267,7 +257,7 @@ impl Scene {
 async fn the_rust_client_follows_each_change() {
     let mut scene = Scene::of_rust().await;
     let own_calls = [(Action::Reverse, Keys::Transactional)];
-    scene.follow_each_change(&[RAW_CALLS, TXN_CALLS, &own_calls], &[]).await;
+    scene.follow_each_change(&[RAW_CALLS, TXN_CALLS, &own_calls]).await;
     let reads = [("reverse x/ NONE", "last last"), ("reverse x/ TAIL", "last last")];
     scene.read_to_the_end(&reads).await;
     scene.delete_to_the_end("raw-", None).await;
@@ -282,7 +272,7 @@ async fn go_follows_each_change(client: GoClient, refused: Option<&str>) {
         (Action::Count, Keys::Raw),
         (Action::Delete, Keys::Transactional),
     ];
-    scene.follow_each_change(&[RAW_CALLS, TXN_CALLS, &own_calls], &[]).await;
+    scene.follow_each_change(&[RAW_CALLS, TXN_CALLS, &own_calls]).await;
     let reads = [
         ("raw-scan x/ NONE", "last last"),
         ("raw-reverse x/ TAIL", "last last"),
@@ -311,7 +301,7 @@ async fn the_tagged_go_client_follows_each_change() {
 async fn the_java_client_follows_each_change() {
     let Some(command) = java_program() else { return };
     let mut scene = Scene::of_program(command, &["--calls"]).await;
-    scene.follow_each_change(&[RAW_CALLS, TXN_CALLS], &[]).await;
+    scene.follow_each_change(&[RAW_CALLS, TXN_CALLS]).await;
     scene.delete_to_the_end("raw-", None).await;
 }
 
@@ -320,7 +310,7 @@ async fn the_java_client_follows_each_change() {
 async fn the_java_client_follows_each_change_with_follower_reads() {
     let Some(command) = java_program() else { return };
     let scene = Scene::of_program(command, &["--follower-calls"]).await;
-    Scene { asked_copy: 1, ..scene }.follow_each_change(&[RAW_CALLS, TXN_CALLS], &[]).await;
+    Scene { asked_copy: 1, ..scene }.follow_each_change(&[RAW_CALLS, TXN_CALLS]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -328,10 +318,8 @@ async fn the_java_client_follows_each_change_with_follower_reads() {
 async fn the_official_python_client_follows_each_change() {
     let Some(command) = python_program() else { return };
     let mut scene = Scene::of_program(command, &["--calls", "tikv-client"]).await;
-    // Its raw scan ignores region errors, and returns no pairs.
-    let with_scan = |change| (change, (Action::Scan, Keys::Raw));
-    let faults: Vec<Fault> = ROUNDS.concat().into_iter().map(with_scan).collect();
-    scene.follow_each_change(&[RAW_CALLS, TXN_CALLS], &faults).await;
+    scene.follow_each_change(&[RAW_CALLS, TXN_CALLS]).await;
+    scene.read_to_the_end(&[("raw-scan x/ NONE", "last last")]).await;
     scene.delete_to_the_end("raw-", None).await;
 }
 
@@ -340,6 +328,6 @@ async fn the_official_python_client_follows_each_change() {
 async fn the_pure_python_client_follows_each_change() {
     let Some(command) = python_program() else { return };
     let mut scene = Scene::of_program(command, &["--calls", "tikv-python"]).await;
-    scene.follow_each_change(&[RAW_CALLS], &[]).await;
+    scene.follow_each_change(&[RAW_CALLS]).await;
     scene.delete_to_the_end("raw-", None).await;
 }

@@ -26,9 +26,10 @@ use tikv_client::{
     BoundRange, CheckLevel, KvPair, RawClient, TransactionClient, TransactionOptions, Value,
 };
 use tokio::sync::mpsc::{self, Receiver};
+use tokio::task::block_in_place;
 use tokio::time::timeout;
 
-use crate::clients::languages::end;
+use crate::clients::languages::{end, python_program};
 use crate::clients::official_clients::TIMEOUT;
 
 pub(super) enum Caller {
@@ -37,6 +38,21 @@ pub(super) enum Caller {
 }
 
 impl Caller {
+    /// Connects the Rust client, with its default settings.
+    pub(super) async fn rust(pd: &str) -> Caller {
+        let raw = RawClient::new(vec![pd]).await.expect("PD answers");
+        Caller::Rust(raw, TransactionClient::new(vec![pd]).await.expect("PD answers"))
+    }
+
+    /// Connects the official Python client. Returns `None` if the language is skipped.
+    pub(super) async fn python(pd: &str) -> Option<Caller> {
+        let mut command = block_in_place(python_program)?;
+        let mut program = Program::start(command.args(["--calls", "tikv-client", pd]));
+        // This call has too few arguments, so it fails as soon as the program is connected.
+        program.call("raw-get").await.expect_err("it names no key");
+        Some(Caller::Program(program))
+    }
+
     /// Makes a call, and returns the values that it has read, with spaces between them.
     pub(super) async fn call(&mut self, line: &str) -> Result<String, String> {
         match self {
