@@ -17,7 +17,7 @@
 //! [`Directory`]. A server with one store needs neither of these two.
 //!
 //! Left out: a store may die after it was tested and before Python's first connection to it. And no
-//! server can help a client that reaches no member of PD. `docs/src/clients.md` describes both.
+//! server can help a client whose member of PD is dead. `docs/src/clients.md` describes both.
 //!
 //! The tests are in `grader/interop/tests/clients/official_clients`: `outages` and `scans.rs`.
 

@@ -19,6 +19,7 @@
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 use std::thread;
 
 use tempfile::NamedTempFile;
@@ -31,6 +32,9 @@ use tokio::time::timeout;
 
 use crate::clients::languages::{end, python_program};
 use crate::clients::official_clients::TIMEOUT;
+
+/// The command of the Python program, unless the language is skipped. Each preparation takes seconds.
+pub(super) static PYTHON: LazyLock<Option<Command>> = LazyLock::new(python_program);
 
 pub(super) enum Caller {
     Rust(RawClient, TransactionClient),
@@ -46,7 +50,9 @@ impl Caller {
 
     /// Connects the official Python client. Returns `None` if the language is skipped.
     pub(super) async fn python(pd: &str) -> Option<Caller> {
-        let mut command = block_in_place(python_program)?;
+        let prepared = block_in_place(|| PYTHON.as_ref())?;
+        let mut command = Command::new(prepared.get_program());
+        command.args(prepared.get_args());
         let mut program = Program::start(command.args(["--calls", "tikv-client", pd]));
         // This call has too few arguments, so it fails as soon as the program is connected.
         program.call("raw-get").await.expect_err("it names no key");

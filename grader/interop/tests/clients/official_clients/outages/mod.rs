@@ -5,14 +5,17 @@
 
 mod storm;
 
+use std::time::Duration;
+
 use interop::cluster::Cluster;
 use interop::group::{Group, addresses};
 use interop::pd::Pd;
 use interop::server::Server;
-use interop::wait::until;
+use interop::wait::{block_until, until};
 use tokio::task::block_in_place;
+use tokio::time::sleep;
 
-use super::caller::Caller;
+use super::caller::{Caller, PYTHON};
 use super::still::StillCluster;
 use crate::cli::playground::running::Playground;
 
@@ -25,7 +28,7 @@ enum Language {
 impl Language {
     /// Returns false if the tests of this language are skipped.
     fn is_installed(self) -> bool {
-        self == Language::Rust || crate::clients::languages::python_program().is_some()
+        self == Language::Rust || PYTHON.is_some()
     }
 
     async fn connect(self, pd: &str) -> Caller {
@@ -134,9 +137,7 @@ async fn without_a_majority_of_schedulers(language: Language) {
     for follower in &followers {
         ctl(&["kill-scheduler", follower]);
     }
-    block_in_place(|| {
-        interop::wait::block_until("no leader", || !playground.ctl(&["tso"]).status.success())
-    });
+    block_in_place(|| block_until("no leader", || !playground.ctl(&["tso"]).status.success()));
     tokio::join!(
         assert_fails(&mut writer, "raw-put a b early"),
         assert_fails(&mut scanner, "raw-scan a z"),
@@ -161,6 +162,8 @@ async fn in_a_group_of_project_2(language: Language) {
     let mut scanner = language.connect(&members[old]).await;
     let mut writer = language.connect(&members[old]).await;
     assert_stores(&mut scanner, &members[old], "raw-", "old").await;
+    // In its first second, a client does not look for another member of PD. No server can help it.
+    sleep(Duration::from_secs(1)).await;
     group.kill(old);
     assert_stores(&mut writer, &members[other], "raw-", "new").await;
     // The scanner still asks the old leader, which returns as a follower.

@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use interop::group::addresses;
 use interop::process::Process;
 use interop::wait::until;
-use sim::rng::Rng;
+use sim_base::rng::Rng;
 use tempfile::TempDir;
 use tokio::task::{block_in_place, spawn_blocking};
 use tokio::time::sleep;
