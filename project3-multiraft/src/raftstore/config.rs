@@ -105,6 +105,7 @@ impl<N: MembershipNode> MultiStore<N> {
         store.set_budget(budget);
         store.commit_lazily();
         store.upkeep.asks_scheduler = true;
+        store.upkeep.watches_learners = true;
         Ok(store)
     }
 }

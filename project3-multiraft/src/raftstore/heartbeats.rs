@@ -10,7 +10,7 @@
 //! For a split, the store asks the scheduler for ids, and then proposes the split with them.
 
 use bytes::Bytes;
-use proto::metapb::{Peer, Region, RegionEpoch};
+use proto::metapb::{Peer, PeerRole, Region, RegionEpoch};
 use proto::pdpb;
 use proto::raft_cmdpb::{
     AdminCmdType, AdminRequest, BatchSplitRequest, ChangePeerRequest, RaftRequestHeader,
@@ -61,7 +61,11 @@ impl<N: MembershipNode> MultiStore<N> {
         }
         let is_due = replica.heartbeat_in == 0;
         replica.heartbeat_in = replica.heartbeat_in.saturating_sub(1);
-        if !is_due && self.upkeep.clock.ticks - replica.reported.checked_tick <= every {
+        // The scheduler promotes a learner only after a heartbeat in which it is no longer pending.
+        let awaits_learner = self.upkeep.watches_learners
+            && replica.reported.pending.iter().any(|peer| peer.role() == PeerRole::Learner);
+        let is_checked = self.upkeep.clock.ticks - replica.reported.checked_tick <= every;
+        if !is_due && is_checked && !awaits_learner {
             return;
         }
 

@@ -260,6 +260,8 @@ struct Upkeep {
     removal_commits: BTreeMap<u64, CommittedEntry>,
     /// True if a peer that may have been removed also asks the scheduler; see `forgotten`.
     asks_scheduler: bool,
+    /// True if a leader reports at once that a learner has caught up; see `heartbeats`.
+    watches_learners: bool,
 }
 
 impl<N: MembershipNode> MultiStore<N> {

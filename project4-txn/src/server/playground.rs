@@ -4,6 +4,7 @@
 //! A store whose folder is lost or corrupt stays down, as it would on a machine of its own, and the
 //! others go on. [`folders`] finds out which store that is. Any other failure ends the playground.
 
+mod copies;
 mod folders;
 
 use std::path::PathBuf;
@@ -124,7 +125,7 @@ pub struct Playground {
 
 impl Playground {
     /// Starts the scheduler and all stores. Clients can connect as soon as this returns. A new
-    /// cluster begins with one copy of its data and adds the others within a few seconds. A store
+    /// cluster begins with one copy of its data; see [`Playground::wait_for_copies`]. A store
     /// with a lost or corrupt folder stays down; see [`Playground::take_losses`].
     ///
     /// # Errors

@@ -6,8 +6,11 @@ use std::process::Command;
 
 use interop::binary;
 use interop::cluster::Cluster;
-use interop::process::Process;
-use interop::wait::block_until;
+use interop::pd::{Pd, connect};
+use interop::process::{Process, Signal};
+use interop::wait::{block_until, until};
+use proto::pdpb::pd_client::PdClient;
+use proto::pdpb::{GetAllStoresRequest, GetStoreRequest};
 use tempfile::TempDir;
 
 use super::identity::copy;
@@ -25,14 +28,17 @@ fn backed_up(size: usize) -> (Cluster, TempDir) {
     (cluster, backup)
 }
 
-/// Starts the scheduler and the store of a backup, at free ports.
+/// Returns the command for the scheduler or the store of a backup, at free ports.
+fn command_of(backup: &Path, server: &str) -> Command {
+    let mut command = tinykv();
+    command.args([server, "--addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0", "--data"]);
+    command.arg(backup.join(server)).args(["--log", "info,raftkv=debug"]);
+    command
+}
+
+/// Starts the scheduler and the store of a backup.
 fn start_copy(backup: &Path) -> [Process; 2] {
-    let command = |server: &str| -> Command {
-        let mut command = tinykv();
-        command.args([server, "--addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0", "--data"]);
-        command.arg(backup.join(server)).args(["--log", "info,raftkv=debug"]);
-        command
-    };
+    let command = |server| command_of(backup, server);
     let scheduler = Process::started(&mut command("scheduler"));
     let pd = scheduler.field("addr").unwrap();
     let store = Process::started(command("store").args(["--scheduler", pd]));
@@ -78,4 +84,51 @@ fn a_store_refuses_the_messages_of_a_copy() {
     original.revive(0);
     let pd = &original.pd()[0];
     block_until("a write", || binary::ctl(pd, "", &["put", "key", "value"]).status.success());
+}
+
+#[test]
+fn an_order_for_a_copy_does_not_reach_the_original() {
+    let (mut original, backup) = backed_up(1);
+    let copy = start_copy(backup.path());
+    original.revive_scheduler();
+    original.revive(0);
+    let pd = copy[0].field("addr").unwrap();
+    for order in ["remove-store 1", "keep-store 1", "transfer-leader 2 1"] {
+        let words: Vec<&str> = order.split(' ').collect();
+        let said = |pages| String::from_utf8(binary::ctl(pd, pages, &words).stderr).unwrap();
+        let refusal = said(original.scheduler_pages());
+        assert!(refusal.contains("do not belong to PD"), "{order}: {refusal}");
+        let own = said(copy[0].field("status-addr").unwrap());
+        assert!(!own.contains("do not belong to PD"), "{order}: {own}");
+    }
+}
+
+/// Returns the address that a client gets for store 1, from both calls that have it.
+async fn addresses_for_a_client(scheduler: &str) -> [Option<String>; 2] {
+    let header = Some(Pd::connect(scheduler).await.header);
+    let mut pd = PdClient::new(connect(scheduler).await);
+    let one = pd.get_store(GetStoreRequest { header, store_id: 1 }).await.ok();
+    let all = pd.get_all_stores(GetAllStoresRequest { header, ..Default::default() }).await.ok();
+    let one = one.and_then(|one| one.into_inner().store);
+    let first = all.and_then(|all| all.into_inner().stores.pop());
+    [one, first].map(|store| Some(store?.address))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_of_the_scheduler_sends_no_client_to_the_original() {
+    let (mut original, backup) = backed_up(1);
+    let address = original.address(0).to_owned();
+    let usual = [Some(address.clone()), Some(address)];
+    original.revive_scheduler();
+    assert_eq!(addresses_for_a_client(&original.pd()[0]).await, usual, "the store is down");
+    original.revive(0);
+    let scheduler = Process::started(&mut command_of(backup.path(), "scheduler"));
+    let pd = scheduler.field("addr").unwrap();
+    until("a refusal", async || (addresses_for_a_client(pd).await == [None, None]).then_some(()))
+        .await;
+
+    original.store(0).signal(Signal::STOP);
+    original.kill_scheduler();
+    original.revive_scheduler();
+    assert_eq!(addresses_for_a_client(&original.pd()[0]).await, usual, "the store is frozen");
 }

@@ -10,13 +10,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use proto::metapb::Store;
 use proto::pdpb::{
     GetAllStoresRequest, GetGcSafePointRequest, GetStoreRequest, UpdateGcSafePointRequest,
 };
 use proto::tikvpb::tikv_client::TikvClient;
-use raftkv::server::{Neighbours, check_receiver, number};
+use raftkv::server::{Neighbours, check_receiver, endpoint, number};
 use standalone::clock::{Clock as _, UnixSeconds};
-use standalone::server::SystemClock;
+use standalone::server::{Security, SystemClock};
 use tokio::time::timeout;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Endpoint;
@@ -155,6 +156,22 @@ impl Stores {
     }
 }
 
+/// Returns the stamp of the process that runs as this store, at the store's address. Returns `None` if
+/// there is none, or it does not tell. The caller needs a time limit.
+pub(crate) async fn running_stamp(
+    cluster_id: u64,
+    store: &Store,
+    security: &Security,
+) -> Option<i64> {
+    // A store refuses a stream from a twin, and the refusal has its stamp.
+    let mut request = Request::new(tokio_stream::empty());
+    request.metadata_mut().insert(STORE_ID_METADATA_KEY, store.id.into());
+    request.metadata_mut().insert(CLUSTER_ID_METADATA_KEY, cluster_id.into());
+    let mut client = TikvClient::new(endpoint(&store.address, security).ok()?.connect_lazy());
+    let refusal = client.raft(request).await.err()?;
+    number(refusal.metadata(), STAMP).map(u64::cast_signed)
+}
+
 impl Neighbours for Stores {
     type Word = Order;
 
@@ -196,7 +213,9 @@ impl Neighbours for Stores {
         if cluster == own {
             check_receiver(metadata, self.own_store_id)?;
             if store == self.own_store_id {
-                return Err(Status::already_exists(format!("store {store} is running here")));
+                let mut refusal = Status::already_exists(format!("store {store} is running here"));
+                refusal.metadata_mut().insert(STAMP, self.record().stamp(store).into());
+                return Err(refusal);
             }
             let known = self.record().stamp(store).cast_unsigned();
             if number(metadata, STAMP).is_some_and(|stamp| stamp < known) {

@@ -146,6 +146,17 @@ impl Record {
     }
 }
 
+/// Returns true if the store in the directory `witness` has seen a later state of the store in `data`,
+/// which is therefore an older copy. Neither needs to run. An unreadable directory proves nothing.
+pub fn has_seen_later_state(witness: &Path, data: &Path) -> bool {
+    let (Ok(Some((cluster_id, seen))), Ok(Some((own_cluster_id, own))), Some(id)) =
+        (Record::of_store(witness), Record::of_store(data), identity::stored_id(data))
+    else {
+        return false;
+    };
+    cluster_id == own_cluster_id && seen.stamp(id) > own.stamp(id)
+}
+
 #[test]
 fn a_changed_byte_is_refused_or_changes_nothing() {
     let dir = tempfile::tempdir().unwrap();

@@ -19,6 +19,7 @@
 //! a second before it sends such an answer. The Rust client would lose writes even then, so it is sent
 //! to `stand_in` instead.
 
+mod clones;
 mod config;
 mod disk;
 mod driver;

@@ -6,6 +6,7 @@
 //!   they would delay all others.
 //! - A request to split regions is held until they have split.
 //! - Requests for ids and timestamps are held after a restart, until the stores have reported.
+//! - The address of a store is refused if it leads to the original of a cloned cluster.
 //! - The stream of timestamps ends at a request that cannot be answered.
 //! - The stream of region heartbeats carries orders in the other direction. Each store has one
 //!   stream.
@@ -35,7 +36,7 @@ use proto::pdpb::{
 };
 use raftkv::server::number;
 use standalone::pd::answer_queries;
-use standalone::server::workarounds::with_stand_in;
+use standalone::server::workarounds::{Sender, with_stand_in};
 use standalone::server::{GrpcService, Security, Stop, task};
 use tokio::sync::mpsc;
 use tonic::codegen::BoxStream;
@@ -290,7 +291,9 @@ impl Pd for Service {
     }
 
     async fn get_store(&self, request: Request<GetStoreRequest>) -> Answered<GetStoreResponse> {
-        self.answer(|c, _| c.get_store(request.get_ref())).await
+        let answer = self.answer(|c, _| c.get_store(request.get_ref())).await?;
+        self.driver.check_addresses(answer.get_ref().store.as_slice(), &self.security).await?;
+        Ok(answer)
     }
 
     async fn put_store(&self, request: Request<PutStoreRequest>) -> Answered<PutStoreResponse> {
@@ -304,7 +307,12 @@ impl Pd for Service {
         &self,
         request: Request<GetAllStoresRequest>,
     ) -> Answered<GetAllStoresResponse> {
-        self.answer(|c, _| c.get_all_stores(request.get_ref())).await
+        let answer = self.answer(|c, _| c.get_all_stores(request.get_ref())).await?;
+        // Our own clients call only leaders that have reported, and a store must find its twin.
+        if Sender::of(request.metadata().as_ref()) != Sender::Own {
+            self.driver.check_addresses(&answer.get_ref().stores, &self.security).await?;
+        }
+        Ok(answer)
     }
 
     async fn store_heartbeat(

@@ -99,7 +99,9 @@ impl Scheduler {
             second: service.with_security(settings.security.clone()).into_server(),
         };
 
-        let router = status::router(driver.clone()).merge(pages_of(driver.clone()));
+        let router = status::router(driver.clone())
+            .merge(status::members(driver.clone(), listener.advertised()))
+            .merge(pages_of(driver.clone()));
         let mut serving = JoinSet::new();
         if let Some(disk) = log {
             let running = driver.clone().replicate(disk, Links::new(settings.security.clone()));

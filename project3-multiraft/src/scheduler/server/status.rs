@@ -1,6 +1,7 @@
 //! HTTP pages: `/status` as JSON for people, `/metrics` for Prometheus, and commands for
 //! administrators. The commands empty stores, and change the members and leaders of regions.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::{Path, Request, State};
@@ -24,6 +25,19 @@ pub fn router(driver: Arc<Driver>) -> Router {
         .route("/metrics", get(metrics))
         .merge(orders())
         .with_state(driver)
+}
+
+/// Returns the route `/members`: the addresses of the scheduler at `own_address`, and of the members
+/// that it knows. They tell a cluster from its clone, and need no leader.
+pub(super) fn members(driver: Arc<Driver>, own_address: &str) -> Router {
+    let own_address = own_address.to_owned();
+    let list = async move || {
+        let voters = driver.member(|m| m.voters().map(|(_, address)| address.to_owned()).collect());
+        let mut addresses: BTreeSet<String> = voters.unwrap_or_default();
+        addresses.insert(own_address);
+        Json(addresses)
+    };
+    Router::new().route("/members", get(list))
 }
 
 /// Returns the routes that change something. Any program that reaches the address may use them, but

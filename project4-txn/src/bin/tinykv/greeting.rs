@@ -1,6 +1,7 @@
-//! The texts of a playground that suggest commands: its greeting, and its warnings of lost stores.
+//! The texts of a playground that suggest commands: its greeting, and its warnings.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use multiraft::raftstore::server::StoreServer;
 use standalone::server::net::through_loopback;
@@ -46,6 +47,17 @@ pub fn warnings(playground: &mut Playground) -> String {
         )
     };
     playground.take_losses().into_iter().map(warning).collect()
+}
+
+/// Returns the warning that the data has not got all its copies in this time.
+pub fn missing_copies(playground: &mut Playground, waited: Duration) -> String {
+    let ctl = ctl_command(&playground.schedulers().addrs(), playground.schedulers().status_addr());
+    format!(
+        "warning: after {} s, the data does not have all its copies, so it may be lost with a store.\n\
+         The disk may be full, or the scheduler (stage 3C) adds no peers. To see what is missing, run:\n\n  \
+         {ctl} health\n\n",
+        waited.as_secs()
+    )
 }
 
 /// Returns the command that reaches this playground. It has both addresses or none, because the

@@ -11,6 +11,7 @@ use standalone::server::net::through_loopback;
 use standalone::server::{Security, exit_on_panic, interrupted};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
+use tokio::time::timeout;
 use txn::server::{Config, Playground, PlaygroundConfig, Solo};
 
 use crate::ctl::{DEFAULT_PD, DEFAULT_STATUS};
@@ -18,6 +19,9 @@ use crate::dashboard::control::{Control, PlaygroundCommand};
 use crate::gc::{Collector, GcFlags};
 use crate::launcher::reword;
 use crate::{AnyError, dashboard, greeting};
+
+/// The longest wait for the copies of the data. A student's scheduler may never make them.
+const COPIES_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The options of the playground.
 #[derive(clap::Args)]
@@ -148,6 +152,16 @@ async fn serve(args: &Args, scratch: &mut Option<TempDir>) -> Result<(), AnyErro
     let Some(mut playground) = start.await? else { return Ok(()) };
     let pd = playground.schedulers().addrs();
     control.told(&pd, playground.slots());
+    let has_copies = tokio::select! {
+        waited = timeout(COPIES_TIMEOUT, playground.wait_for_copies()) => waited.is_ok(),
+        () = &mut interrupted => {
+            playground.shutdown().await;
+            return Ok(());
+        }
+    };
+    if !has_copies {
+        warn(&greeting::missing_copies(&mut playground, COPIES_TIMEOUT));
+    }
     let what = if args.memory { "memory".into() } else { data.display().to_string() };
     warn_of_losses(&mut playground);
     tell(&reword(&greeting::welcome(&mut playground, &what, args.raw_only)));
@@ -244,9 +258,14 @@ fn behind(flag: &str, addr: &str, n: u16) -> Result<String, String> {
     Ok(format!("{host}:{port}"))
 }
 
-/// Prints a warning for each store that was lost since the last call. Ignores a closed pipe.
+/// Prints a warning for each store that was lost since the last call.
 fn warn_of_losses(playground: &mut Playground) {
-    let _ = io::stderr().write_all(reword(&greeting::warnings(playground)).as_bytes());
+    warn(&greeting::warnings(playground));
+}
+
+/// Prints text to standard error. Ignores a closed pipe.
+fn warn(text: &str) {
+    let _ = io::stderr().write_all(reword(text).as_bytes());
 }
 
 /// Prints text to standard output. Ignores a closed pipe.

@@ -23,6 +23,10 @@
 //! No store starts while two folders have the same id. The first one would start, even if it is the
 //! copy, and the scheduler would then refuse the other for good. A folder that cannot be read stops
 //! the start, too: its id is unknown, and its files may be whole.
+//!
+//! A backup that is copied over the data directory leaves the folders of later stores. The restored
+//! scheduler does not list them, and they have seen later states of the restored stores. That stops the
+//! start, too, because their regions would replace the restored ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -30,7 +34,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use multiraft::process::AnyError;
-use multiraft::raftstore::server::{OlderCopy, has_store, stored_id};
+use multiraft::raftstore::server::{OlderCopy, has_seen_later_state, has_store, stored_id};
 use proto::metapb::{Store, StoreState};
 
 /// The highest number of a store's folder. A larger one is part of another name, such as the year of
@@ -110,7 +114,7 @@ pub(super) fn used(data: &Path, listed: &[Store]) -> Vec<Usage> {
 /// Checks the `used` folders before any store starts. Those of removed stores may contain anything.
 ///
 /// # Errors
-/// A folder cannot be read, or two folders have the same id.
+/// A folder cannot be read, two folders have the same id, or a backup was copied over newer folders.
 pub(super) fn check(data: &Path, used: &[Usage]) -> Result<(), String> {
     let mut by_id = BTreeMap::new();
     for n in (0..used.len()).filter(|&n| used[n] != Usage::Retired) {
@@ -126,7 +130,30 @@ pub(super) fn check(data: &Path, used: &[Usage]) -> Result<(), String> {
             ));
         }
     }
-    Ok(())
+    refuse_later_stores(data, used)
+}
+
+/// Fails if a store that the scheduler does not list has seen a later state of one that it lists.
+fn refuse_later_stores(data: &Path, used: &[Usage]) -> Result<(), String> {
+    let (mut listed, mut unlisted) = (Vec::new(), Vec::new());
+    for (n, usage) in used.iter().enumerate() {
+        match usage {
+            Usage::Listed(_) => listed.push(path(data, n)),
+            Usage::Unlisted => unlisted.push(path(data, n)),
+            Usage::Begun | Usage::Retired => {}
+        }
+    }
+    let is_later = |folder: &PathBuf| listed.iter().any(|old| has_seen_later_state(folder, old));
+    if !unlisted.iter().any(is_later) {
+        return Ok(());
+    }
+    let names: Vec<String> = unlisted.iter().map(|folder| folder.display().to_string()).collect();
+    Err(format!(
+        "the data directory has an older copy of the cluster, but also stores that were added \
+         later: {}. Such a mixture can lose acknowledged writes. To restore a backup, delete the \
+         data directory, and then copy the backup",
+        names.join(", ")
+    ))
 }
 
 /// Fails if the system does not show whether a store's files exist. They would look lost.

@@ -60,6 +60,26 @@ fn a_bank_keeps_its_money_and_a_wrong_sum_ends_it() {
 }
 
 #[test]
+fn a_bank_touches_only_its_own_accounts() {
+    let playground = Playground::start();
+    let others =
+        ["bank/alice", "bank/1", "bank/account/7", "bank/0000000003/x", "bank/00000000999"];
+    for key in others {
+        playground.says(&["txn", "put", key, "7"]);
+    }
+    // The second bank closes the first one's further accounts, or its sum would be wrong.
+    for accounts in ["1200", "20"] {
+        let flags =
+            ["bank", "--count", "60", "--seconds", "60", "--clients", "2", "--keys", accounts];
+        let outcome = playground.bench(&flags);
+        assert!(done(&outcome, "sum") > 0, "{outcome}");
+    }
+    for key in others {
+        assert_eq!(playground.says(&["txn", "get", key]), "7\n", "{key}");
+    }
+}
+
+#[test]
 fn each_acknowledged_write_is_read_back() {
     let playground = Playground::start();
     // A check must continue in the next region.

@@ -3,7 +3,7 @@
 use interop::wait::block_until;
 use tempfile::TempDir;
 
-use super::running::{Playground, tinykv};
+use super::running::{Playground, free_ports, tinykv};
 
 #[test]
 fn each_command_says_what_it_found_or_did() {
@@ -190,4 +190,45 @@ fn an_order_does_not_reach_another_cluster_than_that_of_pd() {
     // Without `--pd`, the status address alone names the playground.
     assert!(tinykv().arg("ctl").args(status).args(["kill-store", "4"]).status().unwrap().success());
     assert!(first.script_with(&status, "start-store 4").status.success());
+}
+
+#[test]
+fn an_order_for_a_silent_pd_reaches_only_its_own_playground() {
+    let playground = Playground::start_with(&["--memory", "--schedulers", "3"]);
+    let order = |pd: &str, words: &[&str]| interop::binary::ctl(pd, &playground.status, words);
+    let refused = order(&format!("127.0.0.1:{}", free_ports()), &["kill-store", "4"]);
+    let said = String::from_utf8_lossy(&refused.stderr);
+    assert!(!refused.status.success() && said.contains("do not belong to PD"), "{refused:?}");
+    assert!(playground.complains(&["start-store", "4"]).contains("already running"));
+
+    // Without a leader, even the address of a killed member names the playground.
+    let members: Vec<&str> = playground.pd.split(',').collect();
+    for member in &members[..2] {
+        playground.says(&["kill-scheduler", member]);
+    }
+    let started = order(members[0], &["start-scheduler", members[1]]);
+    assert!(started.status.success(), "{started:?}");
+}
+
+#[test]
+fn a_scan_says_when_more_keys_follow() {
+    let playground = Playground::start();
+    playground.insist(&["split", "c"]);
+    for kind in [&[][..], &["txn"]] {
+        for key in ["a", "b", "d"] {
+            playground.insist(&[kind, &["put", key, "v"]].concat());
+        }
+        // With the limit 2, the next key is in another region.
+        for (limit, next) in [(0, Some("a")), (1, Some("b")), (2, Some("d")), (3, None), (4, None)]
+        {
+            let done = playground.ctl(&[kind, &["scan", "--limit", &limit.to_string()]].concat());
+            let note = String::from_utf8_lossy(&done.stderr);
+            assert!(done.status.success(), "{done:?}");
+            assert_eq!(String::from_utf8_lossy(&done.stdout).lines().count(), limit.min(3));
+            match next {
+                Some(next) => assert!(note.contains(&format!("the next is {next}:")), "{done:?}"),
+                None => assert_eq!(note, "", "{kind:?} with the limit {limit}"),
+            }
+        }
+    }
 }

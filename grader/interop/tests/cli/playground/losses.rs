@@ -401,6 +401,63 @@ fn a_whole_backup_starts_in_place_of_the_data_directory() {
 }
 
 #[test]
+fn a_backup_that_was_copied_over_later_stores_is_refused() {
+    let (home, outside) = (Home::used(), TempDir::new().unwrap());
+    let backup = outside.path().join("backup");
+    copy(home.data.path(), &backup);
+    let playground = home.start(&["--stores", "5"]);
+    playground.insist(&["put", "greeting", "later"]);
+    assert!(playground.interrupt());
+
+    // The scheduler alone may be older than the stores.
+    let scheduler = home.folder("scheduler");
+    fs::remove_dir_all(&scheduler).unwrap();
+    copy(&backup.join("scheduler"), &scheduler);
+    let playground = home.start(&[]);
+    assert_eq!(playground.insist(&["get", "greeting"]), "later\n");
+    assert!(playground.interrupt());
+
+    copy(&backup.join("."), home.data.path());
+    let error = refusal(&mut home.command());
+    for later in ["store-4", "store-5"].map(|name| home.folder(name)) {
+        assert!(error.contains(later.to_str().unwrap()), "{error}");
+        fs::remove_dir_all(later).unwrap();
+    }
+    assert_whole(&home);
+}
+
+#[test]
+fn a_new_playground_is_ready_when_it_can_lose_a_store() {
+    let home = Home::new();
+    let playground = home.start(&[]);
+    let regions = playground.says(&["region"]);
+    let has_copies =
+        |line: &str| line.matches(" on store ").count() == 3 && !line.contains("learns");
+    assert!(regions.lines().all(has_copies), "{regions}");
+    playground.insist(&["put", "greeting", "hello"]);
+    assert!(playground.interrupt());
+    fs::remove_dir_all(home.folder("store-1")).unwrap();
+    assert_eq!(home.start(&[]).insist(&["get", "greeting"]), "hello\n");
+}
+
+#[test]
+fn a_playground_that_gets_no_copies_starts_with_a_warning() {
+    let home = Home::new();
+    let playground = home.start(&["--stores", "4"]);
+    // With a store that is leaving, and one that is dead, no third voter has a place.
+    playground.insist(&["kill-store", "10"]);
+    playground.insist(&["remove-store", "7"]);
+    block_until("a region with two voters", || {
+        playground.ctl(&["remove-peer", "2", "7"]);
+        !playground.says(&["region", "2"]).contains("on store 7")
+    });
+    assert!(playground.interrupt());
+    fs::remove_dir_all(home.folder("store-4")).unwrap();
+    let warnings = warnings(&home.start(&[]));
+    assert!(warnings.iter().any(|line| line.contains("all its copies")), "{warnings:?}");
+}
+
+#[test]
 fn backups_and_swapped_folders_start() {
     let home = Home::used();
     for name in ["store-1.bak", "store-256", "store-2027"] {

@@ -23,11 +23,17 @@ const MAX_TRANSFER_AMOUNT: i64 = 10;
 /// The percentage of sums among the operations.
 const SUM_OPERATIONS_PERCENT: u32 = 10;
 
-/// The range of keys that contains all accounts.
-const ACCOUNT_KEY_RANGE: (&[u8], &[u8]) = (b"bank/", b"bank0");
+/// The range of keys that contains all accounts. It may have other programs' keys, too.
+const ACCOUNT_KEY_RANGE: (&[u8], &[u8]) = (b"bank/0", b"bank/:");
 
 fn account(n: u64) -> Vec<u8> {
     format!("bank/{n:010}").into_bytes()
+}
+
+/// Returns true if a key has the form of [`account`].
+fn is_account(key: &[u8]) -> bool {
+    let digits = key.strip_prefix(b"bank/").unwrap_or_default();
+    digits.len() == 10 && digits.iter().all(u8::is_ascii_digit)
 }
 
 fn number(value: &[u8]) -> Option<i64> {
@@ -48,13 +54,13 @@ impl Load {
 
     /// Deletes the additional accounts of an earlier, larger bank.
     async fn close_accounts(&self) -> Result<(), Failed> {
+        let mut start = account(self.initial_records);
         loop {
             let mut txn = self.begin().await?;
-            let old = txn.scan(&account(self.initial_records), ACCOUNT_KEY_RANGE.1, 1_000).await?;
-            if old.is_empty() {
-                return Ok(());
-            }
-            for (key, _) in old {
+            let old = txn.scan(&start, ACCOUNT_KEY_RANGE.1, 1_000).await?;
+            let Some((last, _)) = old.last() else { return Ok(()) };
+            start = [last, &[0][..]].concat();
+            for (key, _) in old.into_iter().filter(|(key, _)| is_account(key)) {
                 txn.delete(key);
             }
             txn.commit().await?;
@@ -98,8 +104,9 @@ impl Load {
     async fn sum(&self) -> Result<(), OperationError> {
         let failed = |failed: Failed| OperationError::Error(failed.to_string());
         let mut txn = self.begin().await.map_err(failed)?;
-        let accounts =
+        let mut accounts =
             txn.scan(ACCOUNT_KEY_RANGE.0, ACCOUNT_KEY_RANGE.1, u32::MAX).await.map_err(failed)?;
+        accounts.retain(|(key, _)| is_account(key));
         let sum: i64 = accounts.iter().filter_map(|(_, value)| number(value)).sum();
         let (count, expected) = (
             accounts.len() as u64,

@@ -30,24 +30,24 @@ impl Session {
     /// Scans region by region.
     pub(super) async fn scan(&self, range: Range) -> Result<(), AnyError> {
         let (mut from, end, mut left) = (range.start.0, range.end.0, range.limit);
-        while left > 0 {
+        loop {
             let ask = RawScanRequest {
                 start_key: from.clone().into(),
                 end_key: end.clone().into(),
-                limit: left,
+                limit: left.saturating_add(1),
                 ..Default::default()
             };
             let (answer, region) = self.client.ask_region(&from, ask).await?;
             for pair in &answer.kvs {
-                say(format_args!("{} = {}", show(&pair.key), show(&pair.value)))?;
+                if !say_pair(&pair.key, &pair.value, &mut left)? {
+                    return Ok(());
+                }
             }
-            left = left.saturating_sub(u32::try_from(answer.kvs.len()).unwrap_or(u32::MAX));
             from = region.end_key.to_vec();
             if from.is_empty() || (!end.is_empty() && from >= end) {
-                break;
+                return Ok(());
             }
         }
-        Ok(())
     }
 
     pub(super) async fn txn(&mut self, command: TxnCommand) -> Result<(), AnyError> {
@@ -75,7 +75,7 @@ impl Session {
                 };
                 say_value(value.as_deref())
             }
-            TxnCommand::Scan(Range { start, end, limit }) => {
+            TxnCommand::Scan(Range { start, end, limit: mut left }) => {
                 let mut now;
                 let txn = if let Some(txn) = &mut self.txn {
                     txn
@@ -83,9 +83,8 @@ impl Session {
                     now = Txn::begin(self.client.clone(), Protocol::TwoPhases).await?;
                     &mut now
                 };
-                let pairs = txn.scan(&start.0, &end.0, limit).await?;
-                for (key, value) in pairs {
-                    say(format_args!("{} = {}", show(&key), show(&value)))?;
+                for (key, value) in txn.scan(&start.0, &end.0, left.saturating_add(1)).await? {
+                    say_pair(&key, &value, &mut left)?;
                 }
                 Ok(())
             }
@@ -112,6 +111,21 @@ impl Session {
         }
         Ok(())
     }
+}
+
+/// Prints a pair of a scan if any are `left` of its limit, and returns whether it did. Scans read one
+/// pair more than their limit, which becomes a note on standard error.
+fn say_pair(key: &[u8], value: &[u8], left: &mut u32) -> Result<bool, AnyError> {
+    let key = show(key);
+    let Some(rest) = left.checked_sub(1) else {
+        eprintln!(
+            "note: more keys follow, and the next is {key}: scan from there, or raise --limit"
+        );
+        return Ok(false);
+    };
+    *left = rest;
+    say(format_args!("{key} = {}", show(value)))?;
+    Ok(true)
 }
 
 fn say_commit(done: Option<Committed>) -> Result<(), AnyError> {

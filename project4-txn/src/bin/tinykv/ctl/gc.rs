@@ -56,11 +56,9 @@ impl Session {
 
     /// Returns the scheduler's GC life time setting. A guess could delete versions that must stay.
     async fn life_time(&self) -> Option<Duration> {
-        let page = http::ask("GET", self.status().await, PATH, None).await.ok()?;
+        let page = http::ask("GET", self.own_status().await.ok()?, PATH, None).await.ok()?;
         let page: Value = serde_json::from_str(&page).ok()?;
-        let cluster: u64 = page["cluster"].as_str()?.parse().ok()?;
-        let is_ours = cluster == self.client.pd().line().cluster();
-        page["life_time_ms"].as_u64().filter(|_| is_ours).map(Duration::from_millis)
+        page["life_time_ms"].as_u64().map(Duration::from_millis)
     }
 
     /// Collects each region now, and returns their number.

@@ -12,6 +12,7 @@ mod cluster;
 mod data;
 mod gc;
 mod mvcc;
+mod pages;
 mod play;
 mod repl;
 mod schedulers;
@@ -29,6 +30,7 @@ use crate::client::Client;
 use crate::client::pd::Scheduler;
 use crate::client::transaction::Txn;
 use crate::show;
+use pages::NamedPd;
 use schedulers::Address;
 pub use stores::Degraded;
 
@@ -171,12 +173,11 @@ struct Session {
 /// Runs the command, the prompt or the script, and prints the results.
 pub async fn run(args: Args) -> Result<(), AnyError> {
     if let Some(Command::Play(order)) = &args.command {
-        let pd = match &args.pd {
-            // A PD without a leader does not tell its cluster, and the order may bring a leader back.
-            Some(pd) => Scheduler::connect(pd, &args.security.read()?).await.ok(),
-            None => None,
-        };
-        return order.send(&args.status, pd.as_ref()).await;
+        let Some(address) = &args.pd else { return order.send(&args.status, None).await };
+        // The order may bring back a leader of PD, so it must also work without one.
+        let pd = Scheduler::connect(address, &args.security.read()?).await;
+        let named = pd.as_ref().map_or(NamedPd::Silent(address), NamedPd::Answers);
+        return order.send(&args.status, Some(named)).await;
     }
     let pd = args.pd.as_deref().unwrap_or(DEFAULT_PD);
     let mut session = Session {
@@ -221,7 +222,8 @@ impl Session {
             Command::Tso => self.tso().await,
             Command::Gc { life_time } => self.gc(life_time).await,
             Command::Play(order) => {
-                order.send(&self.status_addr, self.is_pd_typed.then(|| self.client.pd())).await
+                let named = self.is_pd_typed.then(|| NamedPd::Answers(self.client.pd()));
+                order.send(&self.status_addr, named).await
             }
         }
     }

@@ -3,8 +3,7 @@
 use futures_util::future::select_ok;
 
 use super::Address;
-use super::schedulers::{cluster_id, other_cluster};
-use crate::client::pd::Scheduler;
+use super::pages::NamedPd;
 use crate::show::say;
 use crate::{AnyError, http};
 
@@ -30,8 +29,8 @@ pub(super) enum PlaygroundCommand {
 
 impl PlaygroundCommand {
     /// Sends the command to a status address, with the token from the playground's page. Refuses
-    /// if that playground is known to have another cluster than `pd`.
-    pub(super) async fn send(&self, status: &str, pd: Option<&Scheduler>) -> Result<(), AnyError> {
+    /// unless that playground has this `pd`.
+    pub(super) async fn send(&self, status: &str, pd: Option<NamedPd<'_>>) -> Result<(), AnyError> {
         let path = match self {
             PlaygroundCommand::StopStore { store } => format!("stores/{store}/stop"),
             PlaygroundCommand::KillStore { store } => format!("stores/{store}/kill"),
@@ -56,11 +55,8 @@ impl PlaygroundCommand {
             let next = "stop the server in the terminal in which it was started";
             format!("{status} is not a playground: {next}")
         })?;
-        if let Some(pd) = pd
-            && let Ok(Some(cluster)) = cluster_id(at).await
-            && cluster != pd.line().cluster()
-        {
-            return Err(other_cluster(at, pd));
+        if let Some(pd) = pd {
+            pd.check(at).await?;
         }
         let token = format!("x-tinykv-token: {token}");
         Ok(say(http::ask("POST", at, &format!("/control/{path}"), Some(&token)).await?)?)

@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
-use futures_util::future::{join_all, select_ok};
+use futures_util::future::join_all;
 use proto::pdpb::{GetMembersResponse, Member};
 
 use super::Session;
-use crate::client::pd::Scheduler;
 use crate::show::say;
 use crate::{AnyError, http};
 
@@ -89,8 +88,6 @@ impl Session {
     }
 
     async fn observe_schedulers(&self, listed: &GetMembersResponse) -> Vec<Observed> {
-        let address_of =
-            |member: &Member| Some(member.client_urls.first()?.rsplit('/').next()?.to_owned());
         let voters = listed.members.iter().filter_map(address_of);
         let all: BTreeSet<String> = voters.chain(listed.inactive_members.clone()).collect();
         let calls = all.into_iter().map(async |address| {
@@ -102,51 +99,9 @@ impl Session {
         });
         join_all(calls).await
     }
-
-    /// Returns the address in `--status` at which the leader answers, or else the first one.
-    pub(super) async fn status(&self) -> &str {
-        let Some((first, _)) = self.status_addr.split_once(',') else { return &self.status_addr };
-        let asked = self.status_addr.split(',').map(|pages| {
-            Box::pin(async move { http::ask("GET", pages, "/status", None).await.map(|_| pages) })
-        });
-        select_ok(asked).await.map_or(first, |(pages, _)| pages)
-    }
-
-    /// Works like [`Session::status`], and checks that the pages belong to PD's cluster. With only
-    /// `--pd` given, the default of `--status` may point to another cluster with the same ids.
-    pub(super) async fn own_status(&self) -> Result<&str, AnyError> {
-        let pages = self.status().await;
-        let cluster = cluster_id(pages).await.map_err(|why| {
-            let is_follower = why.to_string().starts_with("not leader");
-            let advice = if is_follower {
-                ". Give --status the status addresses of all members"
-            } else {
-                ""
-            };
-            format!("{why}{advice}")
-        })?;
-        if cluster != Some(self.client.pd().line().cluster()) {
-            return Err(other_cluster(pages, self.client.pd()));
-        }
-        Ok(pages)
-    }
 }
 
-/// Returns the cluster id that these status pages show, if they are a scheduler's.
-///
-/// # Errors
-/// The pages do not answer, or their member does not lead.
-pub(super) async fn cluster_id(pages: &str) -> Result<Option<u64>, AnyError> {
-    let page = http::ask("GET", pages, "/status", None).await?;
-    let page: serde_json::Value = serde_json::from_str(&page).unwrap_or_default();
-    Ok(page["cluster_id"].as_u64())
-}
-
-/// Returns the refusal of status pages that belong to another cluster than PD.
-pub(super) fn other_cluster(pages: &str, pd: &Scheduler) -> AnyError {
-    format!(
-        "the status pages at {pages} do not belong to PD at {}: name the scheduler's with --status",
-        pd.address()
-    )
-    .into()
+/// Returns the `host:port` that a member advertises.
+pub(super) fn address_of(member: &Member) -> Option<String> {
+    Some(member.client_urls.first()?.rsplit('/').next()?.to_owned())
 }
