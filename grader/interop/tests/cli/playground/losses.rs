@@ -443,16 +443,14 @@ fn a_new_playground_is_ready_when_it_can_lose_a_store() {
 #[test]
 fn a_playground_that_gets_no_copies_starts_with_a_warning() {
     let home = Home::new();
-    let playground = home.start(&["--stores", "4"]);
-    // With a store that is leaving, and one that is dead, no third voter has a place.
-    playground.insist(&["kill-store", "10"]);
+    let playground = home.start(&[]);
+    // A store that is leaving gets no new copy.
     playground.insist(&["remove-store", "7"]);
     block_until("a region with two voters", || {
         playground.ctl(&["remove-peer", "2", "7"]);
         !playground.says(&["region", "2"]).contains("on store 7")
     });
     assert!(playground.interrupt());
-    fs::remove_dir_all(home.folder("store-4")).unwrap();
     let warnings = warnings(&home.start(&[]));
     assert!(warnings.iter().any(|line| line.contains("all its copies")), "{warnings:?}");
 }
