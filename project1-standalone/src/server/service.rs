@@ -254,7 +254,8 @@ impl<S: Storage> Tikv for TikvService<S> {
         let (mut pairs, next_region_start) = match read {
             Ok(read) => read,
             Err(Error::Region(_)) if sender == Sender::Python && !scan.reverse => {
-                return self.remote()?.scan_named_region(request).await.map(Response::new);
+                let answer = self.remote()?.scan_named_region(request, Some(self)).await?;
+                return Ok(Response::new(answer));
             }
             Err(error) => return answer(Err(error)),
         };
@@ -262,7 +263,7 @@ impl<S: Storage> Tikv for TikvService<S> {
             (Sender::Rust, Some(start_key)) => {
                 let limit = scan.limit - u32::try_from(pairs.count()).unwrap_or(scan.limit);
                 let rest = RawScanRequest { start_key, limit, ..scan.clone() };
-                self.remote()?.scan_into(rest, &mut pairs).await?;
+                self.remote()?.scan_into(rest, Some(self), &mut pairs).await?;
             }
             (Sender::OtherTonic, Some(_)) => {
                 return Err(Status::invalid_argument(

@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use proto::kvrpcpb::{Context, KvPair, RawScanRequest, RawScanResponse};
+use proto::tikvpb::tikv_server::Tikv;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Status};
 
@@ -32,13 +33,15 @@ const PROGRESS_TIMEOUT: Duration = Duration::from_millis(1500);
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Remote {
-    /// Answers a forward scan of the Python client, whose region is not served here.
+    /// Answers a forward scan of the Python client, whose region is not served here. `own_store` is
+    /// the caller's service, if the caller is a store.
     ///
     /// # Errors
     /// A region of the range has not answered in time, or the answer is too large.
     pub async fn scan_named_region(
         &self,
         request: Request<RawScanRequest>,
+        own_store: Option<&dyn Tikv>,
     ) -> Result<RawScanResponse, Status> {
         let (mut pairs, mut scan) = (Pairs::new(Call::of(&request)), request.into_inner());
         let region_id = scan.context.as_ref().map_or(0, |context| context.region_id);
@@ -50,7 +53,7 @@ impl Remote {
                 scan.end_key = region_end;
             }
         }
-        self.scan_into(scan, &mut pairs).await?;
+        self.scan_into(scan, own_store, &mut pairs).await?;
         Ok(RawScanResponse { kvs: pairs.finish(), ..Default::default() })
     }
 
@@ -58,12 +61,14 @@ impl Remote {
     pub(in crate::server) async fn scan_into(
         &self,
         mut scan: RawScanRequest,
+        own_store: Option<&dyn Tikv>,
         pairs: &mut Pairs,
     ) -> Result<(), Status> {
         let mut missing = scan.limit;
         while missing > 0 && has_keys(&scan) {
             scan.limit = missing.min(Pairs::PORTION);
-            let (portion, region_end) = self.insist(|| self.scan_first_region(&scan)).await?;
+            let (portion, region_end) =
+                self.insist(|| self.scan_first_region(&scan, own_store)).await?;
             scan.start_key = match portion.get(scan.limit as usize - 1) {
                 Some(last) => [&last.key[..], &[0]].concat().into(),
                 // A short portion is the region's last one.
@@ -80,6 +85,7 @@ impl Remote {
     async fn scan_first_region(
         &self,
         scan: &RawScanRequest,
+        own_store: Option<&dyn Tikv>,
     ) -> Result<(Vec<KvPair>, Bytes), Status> {
         let found = self.directory.region_of(scan.start_key.clone()).await?;
         let (Some(region), Some(leader)) = (found.region, found.leader) else {
@@ -92,8 +98,11 @@ impl Remote {
             cluster_id: found.header.unwrap_or_default().cluster_id,
             ..scan.context.clone().unwrap_or_default()
         });
-        let mut store = self.store(leader.store_id).await?;
-        let answer = store.raw_scan(RawScanRequest { context, ..scan.clone() }).await?.into_inner();
+        let scan = RawScanRequest { context, ..scan.clone() };
+        let answer = match try_own_store(own_store, &scan).await? {
+            Some(answer) => answer,
+            None => self.store(leader.store_id).await?.raw_scan(scan).await?.into_inner(),
+        };
         match answer.region_error {
             Some(error) if error.store_not_match.is_some() => Err(Status::not_found(error.message)),
             Some(error) => Err(Status::aborted(error.message)),
@@ -130,6 +139,18 @@ impl Remote {
             Err(Status::unavailable(text))
         })
     }
+}
+
+/// Returns the answer of this store, unless the scan names another one. A store's advertised address
+/// is for others, and may not work from inside its container.
+async fn try_own_store(
+    own_store: Option<&dyn Tikv>,
+    scan: &RawScanRequest,
+) -> Result<Option<RawScanResponse>, Status> {
+    let Some(store) = own_store else { return Ok(None) };
+    let answer = store.raw_scan(Request::new(scan.clone())).await?.into_inner();
+    let is_for_another = answer.region_error.as_ref().is_some_and(|e| e.store_not_match.is_some());
+    Ok((!is_for_another).then_some(answer))
 }
 
 /// Returns true if the range of a forward scan can contain a key. The tail region is always empty.

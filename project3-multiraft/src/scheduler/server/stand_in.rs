@@ -82,6 +82,6 @@ impl Tikv for Scans {
         let connect =
             async || Pd::connect_with(&self.address, &self.security).await.map(Remote::new);
         let remote = self.remote.get_or_try_init(connect).await.map_err(Status::unavailable)?;
-        remote.scan_named_region(request).await.map(Response::new)
+        remote.scan_named_region(request, None).await.map(Response::new)
     }
 }
