@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use interop::group::Group;
-use interop::pd::connect;
+use interop::pd::{connect, endpoint};
 use interop::server::Server;
 use proto::etcdserverpb::cluster_client::ClusterClient;
 use proto::etcdserverpb::kv_client::KvClient;
@@ -24,6 +24,8 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 use tonic_prost::ProstCodec;
+
+use crate::clients::go_requests::GO;
 
 /// The servers of all four projects, each with a PD and at least one store.
 pub(crate) struct Servers {
@@ -174,7 +176,7 @@ async fn a_call_that_is_not_served_is_named() {
     let paths =
         ["/tikvpb.Tikv/Coprocessor", "/tikvpb.Tikv/RawCoprocessor", "/keyspacepb.Keyspace/Watch"];
     for address in servers.ports().await {
-        let channel = connect(&address).await;
+        let channel = endpoint(&address).user_agent(GO).unwrap().connect_lazy();
         for path in paths {
             for _ in 0..3 {
                 let refused = call(&channel, path).await.unwrap_err();

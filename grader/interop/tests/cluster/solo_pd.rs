@@ -3,7 +3,7 @@
 
 use std::convert::identity;
 
-use interop::pd::connect;
+use interop::pd::{Pd, connect};
 use interop::server::Server;
 use proto::kvrpcpb::{
     Context, RawDeleteRangeRequest, RawGetRequest, RawPutRequest, RawScanRequest,
@@ -196,7 +196,7 @@ fn the_regions_cover_everything_once() {
 
 /// Returns a PD client and the header that this PD accepts.
 async fn pd(server: &Server) -> (PdClient<Channel>, Option<RequestHeader>) {
-    let mut pd = PdClient::new(connect(&server.pd_addr).await);
+    let mut pd = Pd::connect(&server.pd_addr).await.client;
     let members = pd.get_members(GetMembersRequest::default()).await.unwrap().into_inner();
     let cluster_id = members.header.unwrap().cluster_id;
     assert!(cluster_id > 0);
