@@ -92,11 +92,12 @@ async fn without_a_majority_of_stores(language: Language) {
     cluster.kill(1);
     cluster.kill(0);
     tokio::join!(
-        assert_fails(&mut writer, "raw-put a b early"),
+        assert_fails(&mut writer, "put a b early"),
         assert_fails(&mut scanner, "raw-scan a z"),
     );
     // The old leader stays dead.
     cluster.revive(1);
+    assert_stores(&mut writer, &pd, "", "v").await;
     assert_stores(&mut writer, &pd, "raw-", "v").await;
     assert_eq!(insist(&mut scanner, "raw-scan a z").await, "v v");
 }
@@ -106,10 +107,10 @@ async fn with_a_hint_at_a_dead_leader(language: Language) {
     let pd = cluster.pd_addr().to_owned();
     let mut caller = language.connect(&pd).await;
     cluster.lead("a", 0).await;
-    assert_stores(&mut caller, &pd, "raw-", "old").await;
+    assert_stores(&mut caller, &pd, "", "old").await;
     cluster.lead("a", 1).await;
     cluster.kill(1);
-    assert_stores(&mut caller, &pd, "raw-", "new").await;
+    assert_stores(&mut caller, &pd, "", "new").await;
 }
 
 async fn with_a_hint_while_pd_is_down(language: Language) {
