@@ -189,8 +189,7 @@ async fn clients_read_that_there_are_no_transactions() {
     let (store, valid) = leader(&pd).await;
     assert_read(&store, STORE, &[("--raw-only", valid.clone(), &TXN_CALLS)]).await;
     let timestamp = Request { cluster_id: pd.header.cluster_id, ..valid };
-    // The Rust client would overlook the refusal of a look-up, so it gets a stand-in instead.
-    let scheduler = endpoint(&cluster.pd()[0]).user_agent(GO).unwrap().connect_lazy();
+    let scheduler = connect(&cluster.pd()[0]).await;
     assert_read(&scheduler, "pdpb.PD", &[("--raw-only", timestamp, &["Tso"])]).await;
 }
 
@@ -232,6 +231,7 @@ async fn clients_read_the_refusal_of_a_scheduler() {
         UpdateServiceGCSafePoint";
     let foreign = Request { cluster_id: pd.header.cluster_id + 1, ..valid };
     let reason = foreign.cluster_id.to_string();
-    let scheduler = connect(&cluster.pd()[0]).await;
+    // The Rust client would overlook the refusal of a look-up, so it gets a stand-in instead.
+    let scheduler = endpoint(&cluster.pd()[0]).user_agent(GO).unwrap().connect_lazy();
     assert_read(&scheduler, "pdpb.PD", &[(&reason, foreign, &[calls])]).await;
 }
