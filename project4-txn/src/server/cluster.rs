@@ -10,6 +10,7 @@ use multiraft::raftstore::server::{
 };
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
+use standalone::server::workarounds::Remote;
 use standalone::server::{SystemClock, TikvService, task};
 
 use super::connections::Connections;
@@ -98,9 +99,10 @@ fn serve(
         txn: txn.clone(),
         last_lock_count: Arc::default(),
     });
+    let raw = TikvService::new(raw).with_remote(Remote::new(pd.clone()));
     let regions = Regions { storage: replicated, inputs, pd, leaderships, all };
     let times = measured::register(&registry).expect("a store's registry is its own");
-    let service = TxnService::new(TikvService::new(raw), txn, stop.clone())
+    let service = TxnService::new(raw, txn, stop.clone())
         .with_regions(regions)
         .with_tracker(tracker)
         .with_metric(times.clone());

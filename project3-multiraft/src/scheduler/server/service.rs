@@ -6,6 +6,7 @@
 //!   they would delay all others.
 //! - A request to split regions is held until they have split.
 //! - Requests for ids and timestamps are held after a restart, until the stores have reported.
+//! - The address of a store is refused if it leads to the original of a cloned cluster.
 //! - The stream of timestamps ends at a request that cannot be answered.
 //! - The stream of region heartbeats carries orders in the other direction. Each store has one
 //!   stream.
@@ -34,7 +35,8 @@ use proto::pdpb::{
     UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
 };
 use raftkv::server::number;
-use standalone::pd::{answer_queries, with_etcd};
+use standalone::pd::answer_queries;
+use standalone::server::workarounds::{Sender, with_stand_in};
 use standalone::server::{GrpcService, Security, Stop, task};
 use tokio::sync::mpsc;
 use tonic::codegen::BoxStream;
@@ -42,6 +44,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::DIALLED;
 use super::driver::{Driver, MAX_QUEUED_ORDERS, Order, Times};
+use super::stand_in::WithStandIn;
 use crate::raftstore::raw_splits::RAW_ONLY;
 use crate::raftstore::server::record::STAMP;
 use crate::scheduler::replicated::Needs;
@@ -74,7 +77,10 @@ impl Service {
     /// Messages may be larger than tonic's default limit, for example the report of a batch split.
     /// The limit is that of `with_etcd`.
     pub fn into_server(self) -> impl GrpcService {
-        with_etcd(self)
+        let url = self.member.client_urls.first().map_or("", String::as_str);
+        let address = url.split_once("://").map_or(url, |(_, address)| address).to_owned();
+        let security = self.security.clone();
+        WithStandIn::new(with_stand_in(self, &address), address, security)
     }
 
     /// Returns [`Driver::answer`] as a response.
@@ -285,7 +291,9 @@ impl Pd for Service {
     }
 
     async fn get_store(&self, request: Request<GetStoreRequest>) -> Answered<GetStoreResponse> {
-        self.answer(|c, _| c.get_store(request.get_ref())).await
+        let answer = self.answer(|c, _| c.get_store(request.get_ref())).await?;
+        self.driver.check_addresses(answer.get_ref().store.as_slice(), &self.security).await?;
+        Ok(answer)
     }
 
     async fn put_store(&self, request: Request<PutStoreRequest>) -> Answered<PutStoreResponse> {
@@ -299,7 +307,12 @@ impl Pd for Service {
         &self,
         request: Request<GetAllStoresRequest>,
     ) -> Answered<GetAllStoresResponse> {
-        self.answer(|c, _| c.get_all_stores(request.get_ref())).await
+        let answer = self.answer(|c, _| c.get_all_stores(request.get_ref())).await?;
+        // Our own clients call only leaders that have reported, and a store must find its twin.
+        if Sender::of(request.metadata().as_ref()) != Sender::Own {
+            self.driver.check_addresses(&answer.get_ref().stores, &self.security).await?;
+        }
+        Ok(answer)
     }
 
     async fn store_heartbeat(
