@@ -73,5 +73,5 @@ impl Handshakes {
 
 /// Returns false if the connection has merely ended, as after a check whether the port is open.
 fn is_refusal(error: &io::Error) -> bool {
-    error.get_ref().is_some_and(|cause| cause.is::<rustls::Error>())
+    error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>()).is_some()
 }
