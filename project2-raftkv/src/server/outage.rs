@@ -20,6 +20,7 @@ const NEED_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The latest series of failures.
 #[derive(Default)]
+#[expect(clippy::struct_field_names, reason = "each is a point in time")]
 pub(super) struct Outage {
     began_at: Option<Instant>,
     failed_at: Option<Instant>,

@@ -50,15 +50,16 @@ impl<S: Storage> Handlers<S> {
         let passes_on = self.caller != Caller::Store && !expects_the_primary;
         let mut status = match secondary_in(&answer).filter(|_| passes_on) {
             None => answer?,
-            Some(secondary) => match self.pass_on(request, secondary).await? {
-                Some(status) => status,
-                None => {
+            Some(secondary) => {
+                if let Some(status) = self.pass_on(request, secondary).await? {
+                    status
+                } else {
                     let unverified =
                         CheckTxnStatusRequest { verify_is_primary: false, ..request.clone() };
                     let answer = self.api.status(&unverified, report_missing, status_of_lock).await;
                     unless_prewritten_meanwhile(answer)?
                 }
-            },
+            }
         };
         if request.resolving_pessimistic_lock
             && status.action() == Action::NoAction

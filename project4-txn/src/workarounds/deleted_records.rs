@@ -156,7 +156,7 @@ impl<S: Storage> Handlers<S> {
                     Ok(true) => {}
                     // For example, a full disk has refused. Only this transaction is affected.
                     Ok(false) | Err(Error::Key(_)) => {
-                        _ = coverage.open.insert(primary.start_version)
+                        _ = coverage.open.insert(primary.start_version);
                     }
                     Err(error) => return Err(error),
                 }

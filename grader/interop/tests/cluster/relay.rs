@@ -88,7 +88,7 @@ async fn until_frozen(forwarding: impl Future, mut is_frozen: watch::Receiver<bo
         true = async { is_frozen.wait_for(|is_frozen| *is_frozen).await.is_ok() } => {}
         _ = &mut forwarding => return,
     }
-    std::future::pending().await
+    std::future::pending::<()>().await;
 }
 
 /// Forwards a connection in both directions, until one side closes it.
