@@ -2,6 +2,7 @@
 //! conflicts are reported.
 
 mod other_files;
+mod released;
 
 use std::collections::BTreeMap;
 

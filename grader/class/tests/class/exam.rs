@@ -126,6 +126,21 @@ fn a_folder_of_version_0_1_16_keeps_its_keys() {
     assert!(whole(&class.path("old")) == before);
 }
 
+/// The sample's pages have their data, but not their code.
+#[test]
+fn a_folder_of_version_0_1_26_gets_a_late_students_sheet() {
+    let class = Class::new();
+    crate::releases::copy_sample(&class, "0.1.26");
+    let pages = || ["exam/sheets.html", "exam/keys.html"].map(|file| papers(&class, file));
+    let (printed, points) = (pages(), class.read("exam/points.csv"));
+    let ran = exam_with(&class, "exam", "name,username\nAda,ada\nBo,bo\nCy,cy\n", &[]);
+    ran.ends(0).says("All earlier sheets stay valid").says("New sheets: Cy (cy)");
+    for (now, then) in pages().iter().zip(printed) {
+        assert_eq!(now[..2], then);
+    }
+    assert_eq!(class.read("exam/points.csv"), points);
+}
+
 #[test]
 fn a_late_student_changes_no_sheet_and_the_points_reach_the_gradebook() {
     let class = Class::new();

@@ -1,13 +1,14 @@
-//! Opens a report folder that earlier releases have written, without its pages.
+//! Opens folders that earlier releases have written, without their pages.
 //!
-//! Versions 0.1.18 and 0.1.19 wrote the same bytes, in `former_report`. The toy course had the
-//! version 0.0.0 then, so everybody is graded again, as after a real upgrade.
+//! Versions 0.1.18 and 0.1.19 wrote the same bytes, in `former_report`. Later samples are in
+//! `released`. The toy course had the version 0.0.0 in all of them, so everybody is graded again, as
+//! after a real upgrade.
 
 use std::path::Path;
 
 use grader::model::tree::{self, Files};
 
-use crate::support::{Class, LIB};
+use crate::support::{Class, LIB, whole};
 
 const FOLDER: [&str; 6] = [
     "gradebook.json",
@@ -17,6 +18,12 @@ const FOLDER: [&str; 6] = [
     "submissions/cy/score.json",
     "submissions/di/score.json",
 ];
+
+/// Copies the sample of a release into the folder of a class.
+pub fn copy_sample(class: &Class, version: &str) {
+    let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/class/released").join(version);
+    tree::write(&class.path(""), &Files::from_iter(whole(&sample))).unwrap();
+}
 
 fn marks(class: &Class) -> Vec<String> {
     let roster = class.read("out/roster.csv").replace('"', "");
@@ -47,4 +54,29 @@ fn a_report_folder_of_0_1_18_or_0_1_19_keeps_its_decisions() {
     hand_in("di", &full);
     class.grade(&["--no-sandbox"]).ends(1).says("review: di: since the decision `keep,");
     assert_eq!(marks(&class), ["", "", "", "4"]);
+}
+
+/// The tests give 80 of 100, and a report the rest. Ada is two days late with one day of extension,
+/// Bo's score is accepted, Cy has a zero, Di keeps a mark of staff, and Ed and Flo are a group.
+#[test]
+fn a_report_folder_of_0_1_26_keeps_its_roster_and_its_points_by_hand() {
+    let class = Class::new();
+    copy_sample(&class, "0.1.26");
+    std::fs::rename(class.path("report"), class.path("out")).unwrap();
+    for name in ["ada_LATE_11_901_work", "red"] {
+        class.write(&format!("in/{name}/{LIB}"), &class.solution()[LIB]);
+    }
+    for name in ["bo_12_902_work", "di_14_904_work"] {
+        class.write(&format!("in/{name}/{LIB}"), "fn unfinished(\n");
+    }
+    let grade = || class.grade(&["--no-sandbox", "--hidden-seeds", "91,17"]);
+    grade().ends(0);
+    assert_eq!(marks(&class), ["100", "90.00", "10.00", "0.00", "40", "95.00", "95.00"]);
+    assert!(class.read("out/changes.csv").contains("the instructor added 18.00 points"));
+
+    // The folder still knows its tables, and the work that each decision was about.
+    class.write(&format!("in/cy_13_906_work/{LIB}"), &class.solution()[LIB]);
+    grade().ends(1).says("review: Cy (cy): since the decision `0,Missing`, work has arrived");
+    class.replace("added.csv", "ada,18", "ada,19");
+    grade().ends(2).complains("added.csv has changed");
 }

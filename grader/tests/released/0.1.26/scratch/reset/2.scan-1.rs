@@ -1,0 +1,5 @@
+// kv/src/lib.rs: Store::scan
+{
+        my_first_attempt()
+    }
+
