@@ -129,7 +129,7 @@ struct How {
     /// Another folder that builds may read, such as a vendored registry
     #[arg(long, value_name = "DIR")]
     show: Vec<PathBuf>,
-    /// Grade all submissions again and ignore earlier results
+    /// Grade all submissions again, and ignore earlier results and their hidden seeds
     #[arg(long)]
     fresh: bool,
     /// The number of tests to run at once (default: one per core)
@@ -281,12 +281,19 @@ fn grade(class: Class, plain: bool, context: &Context<'_>) -> Result<ExitCode> {
     if let Some(out) = &saved {
         book.continues(&earlier, out, &stages)?;
         folders::check_report(out, &book)?;
+        // `--no-grading` has a stricter check of its own.
+        if !plan.fresh && !class.no_grading {
+            run::check_seeds(&plan, &earlier)?;
+        }
     }
     let worth = stages.iter().filter(|s| !s.extra).map(|s| s.points).sum();
     let mut decided = book.plan(worth)?;
     // A saved roster that today's rules refuse must not stop the one that replaces it.
     if let Ok(before) = earlier.plan(worth) {
-        decided.stop_at_losses(&before);
+        decided.stop_at_losses(&before, &class.book);
+    }
+    if let Some(out) = &saved {
+        decided.ask_about_unpassed(&out.join(ORAL));
     }
     say(&decided.summary(&stages, &ignored));
     if class.plan {
@@ -386,7 +393,10 @@ fn merge(out: &Path, shards: &[PathBuf], say: &dyn Fn(&str)) -> Result<ExitCode>
         }
     }
     let records = run::merge(out, shards)?;
-    let decided = book.plan(records.first().map_or(0, |record| record.worth))?;
+    let mut decided = book.plan(records.first().map_or(0, |record| record.worth))?;
+    for folder in shards.iter().map(PathBuf::as_path).chain([out]) {
+        decided.ask_about_unpassed(&folder.join(ORAL));
+    }
     decided.check()?;
     if shards.iter().any(|shard| shard.join(ORAL).is_file()) {
         offer_oral_table(&book, out, say)?;

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
@@ -13,6 +14,9 @@ use crate::unpack::{Part, archive_stem, is_clutter};
 
 /// The maximum length of an id before a number is added, in bytes. An id is also a folder name.
 const ID: usize = 245;
+
+/// A checksum covers the size of each file, and this much of its start.
+const MAX_CHECKED_BYTES: u64 = 16 << 20;
 
 /// The submission of one student.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,6 +38,8 @@ pub(crate) struct Entry {
     pub parts: Vec<Part>,
     /// The name of the main part in the folder of submissions.
     pub upload: String,
+    /// The [`checksum`] of the parts. Releases before 0.1.27 did not save it.
+    pub checksum: Option<u32>,
     /// The student's row in the roster.
     pub row: Option<usize>,
     /// The group that the files are named after, or an empty string.
@@ -120,6 +126,31 @@ pub(crate) fn entries(submissions: &[Submission]) -> Vec<Entry> {
         entry
     };
     submissions.iter().zip(&stems).map(entry).collect()
+}
+
+/// Returns a checksum of files as they were handed in. Unlike the hash in a record, it needs no
+/// grading, and is the same in each version of the course.
+pub(crate) fn checksum(parts: &[Part]) -> u32 {
+    let mut hasher = crc32fast::Hasher::new();
+    let mut open: Vec<PathBuf> = parts.iter().map(|(path, _)| path.clone()).collect();
+    while let Some(path) = open.pop() {
+        // Unpacking reports whatever cannot be read.
+        let Ok(found) = path.metadata() else { continue };
+        if found.is_file() {
+            let mut start = Vec::new();
+            let _ = fs::File::open(&path)
+                .and_then(|file| file.take(MAX_CHECKED_BYTES).read_to_end(&mut start));
+            hasher.update(&found.len().to_le_bytes());
+            hasher.update(&start);
+        }
+        let is_work = |entry: &fs::DirEntry| {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            !is_clutter(&name) && name != "target" && !entry.path().is_symlink()
+        };
+        let inside = fs::read_dir(&path).into_iter().flatten().flatten().filter(is_work);
+        open.extend(inside.map(|entry| entry.path()).collect::<BTreeSet<_>>());
+    }
+    hasher.finalize()
 }
 
 /// Turns any text into a folder name that is not `taken` yet, and takes it.

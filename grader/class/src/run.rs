@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use grader::grading::report::progress::Progress;
 use grader::model::workspace::Workspace;
 
@@ -161,6 +161,27 @@ pub(crate) fn run_entries(
         say(&format!("{reweighed} sums were recomputed from the recorded verdicts\n"));
     }
     Ok(Done { scores, graded, ignored: Vec::new(), same })
+}
+
+/// Checks that a run keeps all hidden seeds of the `earlier` records. Without them, code that works
+/// only for the public seeds would gain points.
+pub(crate) fn check_seeds(plan: &Plan, earlier: &Gradebook) -> Result<()> {
+    let folders = fs::read_dir(plan.out.join("submissions")).into_iter().flatten().flatten();
+    let ids = folders.filter_map(|folder| folder.file_name().into_string().ok());
+    // Records of removed entries stay on disk. Without saved decisions, no entry is listed.
+    for id in ids.filter(|id| earlier.entries.is_empty() || earlier.lists(id)) {
+        // A damaged record is graded again, so it must not stop the run here.
+        let text = fs::read(score_file(&plan.out, &id)).unwrap_or_default();
+        let Ok(score) = serde_json::from_slice::<Score>(&text) else { continue };
+        ensure!(
+            score.conditions.hidden_seeds.iter().all(|seed| plan.hidden.contains(seed)),
+            "the records in {} were graded with hidden seeds that this command lacks, so scores \
+             would change; repeat the --secret and --hidden, or the --hidden-seeds, of that run. \
+             To drop those seeds and grade everybody again, add --fresh",
+            plan.out.display()
+        );
+    }
+    Ok(())
 }
 
 /// Reweighs or flags the records with other conditions, which a partial run leaves behind. Returns

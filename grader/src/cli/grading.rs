@@ -103,8 +103,12 @@ impl Grade {
         let course = ours.course()?;
         let workspace = match &self.submission {
             Some(folder) => {
+                let mut graded = course.select(&options.stages)?;
+                if let Some(part) = &options.test {
+                    graded.retain(|stage| stage.tests.iter().any(|test| test.name.contains(part)));
+                }
                 let (copy, notes) = app.during("copying the submission", || {
-                    submission::prepare(&ours, &course, folder, "submission")
+                    submission::prepare_for(&ours, &course, &graded, folder, "submission")
                 })?;
                 for note in notes {
                     say(&format!("note: {note}\n"));

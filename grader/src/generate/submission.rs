@@ -7,7 +7,8 @@
 //!
 //! Work of another release is [merged](crate::model::handed_in) with today's first.
 //! Missing files come from the starter. Otherwise a submission could leave out a file and
-//! compile the reference's solution instead. Links are not followed.
+//! compile the reference's solution instead. So does a missing crate, unless none of its stages is
+//! graded. Links are not followed.
 //!
 //! This module uses no sandbox. `cargo grade class` does.
 
@@ -18,7 +19,7 @@ use anyhow::{Result, bail, ensure};
 use crate::generate::packages::starter_sources;
 use crate::model::base::BASE;
 use crate::model::checkpoint::{Solved, name_stages};
-use crate::model::course::Course;
+use crate::model::course::{Course, Stage};
 use crate::model::given::{self, Given};
 use crate::model::handed_in::{HandedIn, MAX_SOURCE_BYTES, Release};
 use crate::model::track;
@@ -28,13 +29,27 @@ use crate::model::workspace::Workspace;
 /// The maximum size of a source file, in bytes.
 pub const LARGEST: u64 = MAX_SOURCE_BYTES;
 
-/// Creates the copy. Returns it, with notes for the reader.
+/// Creates the copy for grading all stages. Returns it, with notes for the reader.
 ///
 /// # Errors
 /// The folder contains no source of any student package, or a file cannot be copied.
 pub fn prepare(
     workspace: &Workspace,
     course: &Course,
+    submission: &Path,
+    name: &str,
+) -> Result<(Workspace, Vec<String>)> {
+    prepare_for(workspace, course, &Vec::from_iter(&course.stages), submission, name)
+}
+
+/// Works like [`prepare`], if only the `graded` stages get points.
+///
+/// # Errors
+/// See [`prepare`].
+pub fn prepare_for(
+    workspace: &Workspace,
+    course: &Course,
+    graded: &[&Stage],
     submission: &Path,
     name: &str,
 ) -> Result<(Workspace, Vec<String>)> {
@@ -53,37 +68,42 @@ pub fn prepare(
     let solved = Solved::in_sources(&work.sources, work.record.as_ref());
 
     let mut notes = Vec::new();
-    let mut present = Vec::new();
+    // The source folders that do not come from this workspace.
+    let mut replaced = Vec::new();
+    let mut has_sources = false;
     for (package, folder) in &folders {
         let source = format!("{folder}/src/");
+        let missing = format!("the submission has no {folder}/src, so {package} is");
         if work.sources.keys().any(|path| path.starts_with(&source)) {
-            present.push(source);
+            has_sources = true;
+            replaced.push(source);
+        } else if graded.iter().any(|stage| stage.package == *package) {
+            notes.push(format!("{missing} the starter's version"));
+            replaced.push(source);
         } else {
-            notes.push(format!(
-                "the submission has no {folder}/src, so {package} is the course's version"
-            ));
+            notes.push(format!("{missing} the course's version"));
         }
     }
     ensure!(
-        !present.is_empty(),
+        has_sources,
         "{} is not a submission: it has no source of any project crate\nName the folder that \
          contains the project folders, such as `project1-standalone`.",
         submission.display()
     );
-    let is_present = |path: &str| present.iter().any(|source| path.starts_with(source));
+    let is_replaced = |path: &str| replaced.iter().any(|source| path.starts_with(source));
 
     let mut starter: Files;
     (starter, files) =
-        files.into_iter().partition(|(path, _)| is_present(path) && tree::is_source(path, ""));
+        files.into_iter().partition(|(path, _)| is_replaced(path) && tree::is_source(path, ""));
     // Cutting takes seconds, and complete sources without a record need only the fixed files.
     let is_complete = starter.keys().all(|path| work.sources.contains_key(path));
     if !is_complete || work.record.is_some() || files.contains_key(BASE) {
         starter = starter_sources(workspace, course)?;
-        starter.retain(|path, _| is_present(path));
+        starter.retain(|path, _| is_replaced(path));
     }
     let merge = work.upgrade(&Release::new(workspace, &course.version, starter.clone())?);
     notes.extend(merge.note.into_iter().chain(merge.doubts));
-    files.extend(work.sources.into_iter().filter(|(path, _)| is_present(path)));
+    files.extend(work.sources.into_iter().filter(|(path, _)| is_replaced(path)));
 
     let given = Given::of(workspace, course);
     notes.extend(given.changes(|path| {

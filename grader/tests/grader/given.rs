@@ -38,6 +38,22 @@ fn a_missing_file_comes_from_the_starter_and_not_from_the_reference() {
 }
 
 #[test]
+fn a_missing_crate_comes_from_the_starter_if_its_stage_is_graded() {
+    let course = Course::toy("given-missing-crate");
+    crate::waiting::split_off_stage_2(&course);
+    course.write("theirs/scans/src/lib.rs", "");
+    let grade = |options: &[&str]| {
+        course.grade(&[options, &["--judge", "--submission", "theirs"]].concat())
+    };
+    for options in [&[][..], &["1"]] {
+        grade(options).ends(1).says("kv is the starter's version").says("1 A map 0/3 0.0/6");
+    }
+    for options in [&["2"][..], &["--test", "stage2"]] {
+        grade(options).says("kv is the course's version");
+    }
+}
+
+#[test]
 fn every_fixed_file_is_a_given_file() {
     let workspace = Workspace::find(manifest_dir()).unwrap();
     let course = workspace.course().unwrap();

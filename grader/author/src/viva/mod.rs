@@ -134,7 +134,7 @@ pub(crate) fn with_checkpoints(
     checkpoints: &[String],
     progress: &Progress,
 ) -> Result<(Vec<Question>, Vec<String>)> {
-    let (copy, _) = submission::prepare(workspace, course, folder, "viva")?;
+    let (copy, _) = submission::prepare_for(workspace, course, &[], folder, "viva")?;
     let stages = course.select(&options.stages)?;
     let (folders, mut sources) = (copy.student_folders(course)?, Files::new());
     for folder in folders.values() {

@@ -4,11 +4,13 @@
 //!
 //! - An absent number is not a zero, so most tables must list every graded student.
 //! - Points that fit nobody must not get lost. They may be those of a student who has left.
+//! - Points in the table that the grader has offered are meant to count.
 //! - Points from two exams add up, but those from two sittings of one exam do not.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
-use super::manual::{Directory, Manual, Table};
+use super::manual::{self, Directory, Kind, Manual, Table};
 use super::plan::{Plan, Row};
 
 impl<'a> Plan<'a> {
@@ -19,6 +21,34 @@ impl<'a> Plan<'a> {
         self.ask_about_sittings();
         for (stray, why) in strays {
             self.ask_about_stray(stray, &why);
+        }
+    }
+
+    /// Asks about each student who has points in this offered table, but does not get them.
+    pub fn ask_about_unpassed(&mut self, path: &Path) {
+        if !path.is_file() || self.book.has_table_from(path) {
+            return;
+        }
+        // The report keeps the reasons, and must not depend on where its folder is.
+        let name = manual::file_name(path);
+        let next = "pass it with --add, or rename the file if it should not count";
+        let directory = Directory::new(&self.book.entries, self.roster.as_ref());
+        let has_roster = self.roster.is_some();
+        let Ok(typed) = manual::read(path, Kind::Addition) else {
+            for row in self.rows.values_mut().filter(|row| row.is_graded(has_roster)) {
+                row.doubts.push(format!("{name} is not a valid table; correct it and {next}"));
+            }
+            return;
+        };
+        for typed in typed.iter().filter(|typed| typed.points != 0.0) {
+            for entry in directory.candidates(typed).concat() {
+                let Some(row) = self.rows.get_mut(entry.id.as_str()) else { continue };
+                // The instructor may have copied the rows into another table.
+                let is_added = row.added.iter().any(|added| added.text() == typed.text());
+                if row.is_graded(has_roster) && !is_added {
+                    row.doubts.push(format!("its points in {name} are not added; {next}"));
+                }
+            }
         }
     }
 
@@ -37,7 +67,7 @@ impl<'a> Plan<'a> {
                 }
                 Vec::new()
             });
-            for entry in team {
+            for entry in &team {
                 let Some(row) = self.rows.get_mut(entry.id.as_str()) else { continue };
                 let Manual { reason, .. } = addition;
                 if let Some(other) = row.added.iter().find(|other| other.reason == *reason) {
@@ -50,6 +80,7 @@ impl<'a> Plan<'a> {
                     self.stops.push(format!("{id} gets points for {reason:?} twice; {next}"));
                 }
                 row.added.push(addition);
+                row.shares_added |= team.len() > 1;
             }
         }
         strays

@@ -44,16 +44,15 @@ fn started(days: f64) -> f64 {
 }
 
 /// Returns the lateness of each student with a submission, by id. `grace` is in minutes.
-/// `had_column` is true if only an earlier roster had the column `late days`.
+/// `has_penalty` is true if late days cost points.
 pub(super) fn decide<'a>(
     roster: &Roster,
     entries: &'a [Entry],
     due: Option<&Due>,
     grace: f64,
-    had_column: bool,
+    has_penalty: bool,
 ) -> BTreeMap<&'a str, Lateness> {
-    let has_typed_days = had_column || roster.has_late_days();
-    let mut rules = Rules { due, grace, has_typed_days, is_confirmed: false };
+    let mut rules = Rules { due, grace, has_penalty, is_confirmed: false };
     rules.is_confirmed = roster.students.values().any(|student| !rules.has_other_date(student));
     let mut teams = BTreeMap::<&str, Vec<_>>::new();
     for entry in entries.iter().filter(|entry| !entry.upload.is_empty()) {
@@ -84,8 +83,8 @@ pub(super) fn decide<'a>(
 struct Rules<'a> {
     due: Option<&'a Due>,
     grace: f64,
-    /// True if the instructor enters late days, so that Canvas's mark for late work asks for them.
-    has_typed_days: bool,
+    /// True if late days cost points, so that Canvas's mark for late work asks for their number.
+    has_penalty: bool,
     /// False if Moodle's date differs from `--due` for every student. Then such a date may be the
     /// deadline of the class, and not a personal one.
     is_confirmed: bool,
@@ -112,8 +111,11 @@ impl Rules<'_> {
             || number.is_some_and(|n| !student.submission.is_empty() && n != student.submission)
         {
             "the roster lists another submission than the download has"
-        } else if entry.marked_late && self.has_typed_days {
-            return Some(format!("Canvas marks it as late; {ENTER}"));
+        } else if entry.marked_late && self.has_penalty {
+            return Some(format!(
+                "Canvas marks it as late; {ENTER}. If Canvas deducts points itself, or late work \
+                 costs none, pass --late-penalty 0"
+            ));
         } else {
             return None;
         };

@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use super::manual::Word;
 use super::plan::Row;
+use super::reported::Upload;
 use super::situation::{Situation, Work};
 use crate::roster::sheet::number;
 
@@ -39,6 +40,9 @@ pub(super) struct History {
     dated: Option<Work>,
     /// The last situation with a score, apart from those whose lower score still needs a decision.
     scored: Option<Situation>,
+    /// The uploads whose late days have raised no question, or were accepted.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    uploads: Vec<Upload>,
 }
 
 impl History {
@@ -79,8 +83,10 @@ impl History {
     /// Moves on to the report that shows `now`. Returns a reason for a review for each decision
     /// that no longer fits. Each reason says what has changed, and how to end the review.
     pub fn check(&mut self, row: &Row<'_>, now: Situation, cell: Cell) -> Vec<String> {
-        self.follow(row, &now);
-        let lower_score = self.follow_scores(row, &now, cell);
+        let is_accepted_anew = row.has_word(Word::Accept) && row.overrides() != self.overrides;
+        self.follow(row, &now, is_accepted_anew);
+        let lower_score = self.follow_scores(row, &now);
+        let foreign_days = self.follow_uploads(row, &now, is_accepted_anew);
         let then = self.settled.as_ref().unwrap_or(&now);
         let reasons = [
             outdated_override(row, then, &now, cell),
@@ -88,6 +94,7 @@ impl History {
             lost_group(row, then, &now),
             lower_score,
             self.outdated_days(&now, cell),
+            foreign_days.filter(|_| cell.counts_days && row.typed_days.is_none()),
             self.new_mark(row, cell),
         ];
         let reasons: Vec<String> = reasons.into_iter().flatten().collect();
@@ -112,30 +119,45 @@ impl History {
 
     /// Notes the work that has a score now. Returns the reason for a review instead, if that is
     /// other work with a lower score.
-    fn follow_scores(&mut self, row: &Row<'_>, now: &Situation, cell: Cell) -> Option<String> {
+    fn follow_scores(&mut self, row: &Row<'_>, now: &Situation) -> Option<String> {
         let number = now.number?;
         // A decision that has not seen this work gets a review of its own.
         if row.decision.is_none()
             && let Some(last) = self.scored.as_ref().filter(|last| !last.work.is_same(&now.work))
             && let Some(higher) = last.number.filter(|last| *last > number)
         {
-            // The days come from the roster, which still describes the newer upload.
-            let warning = if cell.counts_days && row.late_days > Some(0.0) {
-                ". The newer work is late, and its late days may also apply to work that is put \
-                 back; to keep the earlier score, give it as a score by hand with --override"
-            } else {
-                ""
-            };
             return (!row.is_excused).then(|| {
                 format!(
                     "other work has a lower score: {}, with {number:.2}, replaces {}, with \
                      {higher:.2}; put the replaced work into the download again, or accept the \
-                     lower score with --override{warning}",
+                     lower score with --override",
                     now.work.upload, last.work.upload
                 )
             });
         }
         self.scored = Some(now.clone());
+        None
+    }
+
+    /// Notes the upload that the roster describes. Returns the reason for a review instead, if its
+    /// late days may be those of other work.
+    fn follow_uploads(
+        &mut self,
+        row: &Row<'_>,
+        now: &Situation,
+        is_accepted_anew: bool,
+    ) -> Option<String> {
+        let upload = Upload::of(row, now)?;
+        if let Some(known) = self.uploads.iter_mut().find(|known| known.is_same(&upload)) {
+            *known = upload;
+            return None;
+        }
+        let was_seen = self.seen.as_ref().is_some_and(|seen| seen.work.is_same(&now.work));
+        let doubt = self.uploads.iter().find_map(|earlier| upload.doubt(earlier));
+        if doubt.is_some() && !(is_accepted_anew && was_seen) {
+            return doubt;
+        }
+        self.uploads.push(upload);
         None
     }
 
@@ -153,11 +175,9 @@ impl History {
     }
 
     /// Notes the decisions and the imports since the last report.
-    fn follow(&mut self, row: &Row<'_>, now: &Situation) {
-        let overrides = row.overrides();
-        let is_accepted_anew = row.has_word(Word::Accept) && overrides != self.overrides;
+    fn follow(&mut self, row: &Row<'_>, now: &Situation, is_accepted_anew: bool) {
         self.settled = self.answered(row).cloned();
-        self.overrides = overrides;
+        self.overrides = row.overrides();
         if self.scored.is_none() {
             self.scored = self.seen.clone().filter(|seen| seen.number.is_some());
         }
@@ -170,6 +190,7 @@ impl History {
         if seen.work.becomes(&now.work) {
             let situations = self.settled.iter_mut().chain(&mut self.scored);
             let known = situations.map(|then| &mut then.work).chain(&mut self.dated);
+            let known = known.chain(self.uploads.iter_mut().map(|upload| &mut upload.work));
             known.filter(|work| work.is_same(&seen.work)).for_each(|work| *work = now.work.clone());
         }
         // The platform has a newer number of ours, so an older one can only come back from staff.

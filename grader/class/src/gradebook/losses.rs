@@ -6,13 +6,15 @@
 //! those of the last run that had the student, and a loss stops the run. A loss is on purpose if the
 //! same file is passed again, or if the whole table or column is empty.
 //!
-//! Added points also lose their meaning when the column gets another maximum. But if it rises while
-//! the tests keep their points, and the added ones did not fit, it only makes room for them.
+//! Added points and a remembered `--out-of` also lose their meaning when the column gets another
+//! maximum. But if it rises while the tests keep their points, and the added ones did not fit, it
+//! only makes room for them.
 
 use std::collections::BTreeMap;
 
 use grader::model::given::some;
 
+use super::Options;
 use super::manual::{Directory, Kind};
 use super::plan::{Plan, Row};
 use super::publish::added;
@@ -30,7 +32,7 @@ enum Place {
 
 impl<'a> Plan<'a> {
     /// Compares the tables with those of the `earlier` run in the same report folder.
-    pub fn stop_at_losses(&mut self, earlier: &Plan<'a>) {
+    pub fn stop_at_losses(&mut self, earlier: &Plan<'a>, options: &Options) {
         let directory = Directory::new(&self.book.entries, self.roster.as_ref());
         let mut lost = BTreeMap::<Place, Vec<String>>::new();
         for before in earlier.all_typed() {
@@ -44,6 +46,9 @@ impl<'a> Plan<'a> {
         let out_of = self.book.rules.out_of;
         self.stops.extend(lost.iter().map(|(place, what)| describe(place, &some(what), out_of)));
         self.stops.extend(self.lost_lateness(earlier));
+        if options.out_of.is_none() {
+            self.stops.extend(self.outdated_scale(earlier));
+        }
         self.stops.extend(self.book.edited_files());
     }
 
@@ -102,6 +107,17 @@ impl<'a> Plan<'a> {
     /// Returns the tests' full points plus the highest sum of a student's added points.
     fn highest_total(&self) -> f64 {
         self.worth * self.factor() + self.rows.values().map(added).fold(f64::MIN, f64::max)
+    }
+
+    /// Finds a saved `--out-of` that was chosen for another maximum.
+    fn outdated_scale(&self, earlier: &Plan<'_>) -> Option<String> {
+        let (out_of, now) = self.book.rules.out_of.zip(self.maximum())?;
+        // Without a maximum in the roster, the option stated it.
+        let then = earlier.maximum().unwrap_or(out_of);
+        let only_makes_room = now > then && self.highest_total() > then.max(out_of) + 1e-9;
+        (now != then && !only_makes_room).then(|| format!(
+            "the column's maximum is now {now}, but the saved --out-of {out_of} was chosen for {then}; pass --out-of again, with the points that a full solution gets now"
+        ))
     }
 
     /// Finds late days that the platform has reported, and that another kind of export lacks.

@@ -16,20 +16,22 @@
 //! [`deadline`] compares the sources of late days, and [`additions`] checks the tables of points.
 //!
 //! Two rules connect a run with the earlier ones. A decision holds only for the [`situation`] that
-//! the instructor saw ([`history`]). And nothing [`typed`] vanishes ([`losses`]), or is ignored
-//! ([`origins`]). For both, [`turnover`] follows students into a new export, and each student stays
-//! in one of the [`shards`].
+//! the instructor saw ([`history`], [`members`]), and [`reported`] late days only for their upload.
+//! And nothing [`typed`] vanishes ([`losses`]), or is ignored ([`origins`]). For both, [`turnover`]
+//! follows students into a new export, and each student stays in one of the [`shards`].
 
 mod additions;
 mod deadline;
 mod history;
 mod losses;
 mod manual;
+mod members;
 mod origins;
 mod plan;
 #[cfg(test)]
 mod properties;
 mod publish;
+mod reported;
 mod shards;
 mod show;
 mod situation;
@@ -57,7 +59,7 @@ use crate::roster::uploads::{self, LARGEST_METADATA, METADATA, Submitters};
 use crate::roster::{Roster, columns};
 use history::History;
 use manual::{Directory, Kind, Manual, Table};
-use origins::Origin;
+use origins::{InputFile, Origin};
 use typed::Typed;
 
 /// The name of the saved decisions in a report folder.
@@ -81,7 +83,8 @@ pub(crate) struct Options {
     /// The minutes after the deadline that cost nothing (default: 0)
     #[arg(long, value_name = "MINUTES")]
     pub grace: Option<u32>,
-    /// The percentage of the earned points that each late day costs (default: 10)
+    /// The percentage of the earned points that each late day costs; 0 if the platform deducts
+    /// points itself (default: 10)
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(..=100))]
     pub late_penalty: Option<u8>,
     /// Scores that you set by hand: a table with the columns student, points and reason
@@ -137,6 +140,8 @@ pub(crate) struct Gradebook {
     history: BTreeMap<String, History>,
     /// The files of the tables of points. They differ between machines, so they are not rules.
     origins: Vec<Origin>,
+    /// The roster's file. Releases before 0.1.27 did not save it.
+    roster_origin: Option<InputFile>,
     /// The [turns](Gradebook::turn) that do not come from the present id, by id.
     turns: BTreeMap<String, u64>,
     /// The students of overrides who have left the roster, as the table names them.
@@ -144,10 +149,10 @@ pub(crate) struct Gradebook {
     /// The last typed cells and rows of the students that the present roster lacks, by id.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     unlisted: BTreeMap<String, Typed>,
-    /// True if an earlier roster had the column `late days`, and the present one lacks it. Canvas's
-    /// mark for late work then still needs a decision.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    had_late_days: bool,
+    /// The students who were added to a group that already had work, by id. Each has the
+    /// [overrides](plan::Row::overrides) of that run, which cannot have answered this change.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    new_members: BTreeMap<String, Vec<String>>,
     /// The tables that this command names.
     #[serde(skip)]
     pub table_paths: Vec<PathBuf>,
@@ -214,7 +219,7 @@ impl Gradebook {
             book.rules.tables = manual::separate_exams(&mut book.rules.additions);
         }
         let folder = out.canonicalize().with_context(failed)?;
-        book.all_origins().for_each(|origin| origin.enter(&folder));
+        book.input_files().for_each(|file| file.enter(&folder));
         // Earlier releases saved neither turns nor situations.
         book.deal_turns();
         book.adopt_situations(out);
@@ -242,7 +247,7 @@ impl Gradebook {
         let folder = fs::create_dir_all(out).and_then(|()| out.canonicalize());
         let folder = folder.with_context(|| format!("{} cannot be written", out.display()))?;
         let mut book = self.clone();
-        book.all_origins().for_each(|origin| origin.leave(&folder));
+        book.input_files().for_each(|file| file.leave(&folder));
         record::write(&out.join(FILE), record::json(&book))
     }
 
@@ -262,9 +267,6 @@ impl Gradebook {
             let path = options.roster.as_deref().unwrap_or(Path::new(FILE));
             format!("the roster {} cannot be used", path.display())
         })?;
-        let has_column = |roster: &Option<Roster>| roster.iter().any(Roster::has_late_days);
-        self.had_late_days |= has_column(&earlier.roster().unwrap_or_default());
-        self.had_late_days &= !has_column(&roster);
         let (mut submissions, mut ignored) = inbox::list(folder)?;
         let tables = options.roster.iter().chain(&options.overrides).chain(&options.additions);
         self.table_paths = tables.filter_map(|path| path.canonicalize().ok()).collect();
@@ -286,8 +288,12 @@ impl Gradebook {
             }
             None => inbox::entries(&submissions),
         };
+        for entry in &mut self.entries {
+            entry.checksum = Some(inbox::checksum(&entry.parts));
+        }
         self.deal_turns();
         self.follow_students(&earlier)?;
+        self.note_new_members(&earlier)?;
         Ok(ignored)
     }
 

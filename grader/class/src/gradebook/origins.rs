@@ -1,4 +1,4 @@
-//! Remembers the file from which each saved table of points was read.
+//! Remembers the files from which the saved roster and tables of points were read.
 //!
 //! The saved rows are the truth, and a file counts only when a command names it: by now it may hold
 //! the rows of the next assignment. But it may also hold a correction, so a file that differs from
@@ -15,6 +15,8 @@ use serde::{Deserialize, Serialize};
 use super::manual::{self, Kind, Manual};
 use super::typed::TypedRow;
 use super::{Gradebook, Options};
+use crate::roster::columns;
+use crate::roster::sheet::Sheet;
 
 /// The file of a saved table.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -22,13 +24,30 @@ pub(super) struct Origin {
     kind: Kind,
     /// The name that the table's rows have in [`Manual::table`].
     table: String,
+    #[serde(flatten)]
+    file: InputFile,
+}
+
+/// A file that a command has named.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct InputFile {
     path: PathBuf,
     /// True if this command names the file.
     #[serde(skip)]
     is_passed: bool,
 }
 
-impl Origin {
+impl InputFile {
+    fn passed(path: &Path) -> Self {
+        // A pipe has no real path.
+        InputFile { path: path.canonicalize().unwrap_or(path.to_owned()), is_passed: true }
+    }
+
+    /// Returns true if the file still exists, but this command does not name it.
+    fn is_left_out(&self) -> bool {
+        !self.is_passed && self.path.is_file()
+    }
+
     /// Makes the path relative to `folder`, which is a real path.
     pub fn leave(&mut self, folder: &Path) {
         for (steps, ancestor) in folder.ancestors().enumerate() {
@@ -40,7 +59,7 @@ impl Origin {
         }
     }
 
-    /// Undoes [`Origin::leave`].
+    /// Undoes [`InputFile::leave`].
     pub fn enter(&mut self, folder: &Path) {
         let mut path = folder.to_owned();
         for part in self.path.components() {
@@ -56,13 +75,11 @@ impl Origin {
 impl Gradebook {
     /// Notes the files that a command names. Their rows must be in the rules already.
     pub(super) fn note_origins(&mut self, options: &Options) {
-        let origin = |kind, table, path: &Path| Origin {
-            kind,
-            table,
-            // A pipe has no real path.
-            path: path.canonicalize().unwrap_or(path.to_owned()),
-            is_passed: true,
-        };
+        if let Some(path) = &options.roster {
+            self.roster_origin = Some(InputFile::passed(path));
+        }
+        let origin =
+            |kind, table, path: &Path| Origin { kind, table, file: InputFile::passed(path) };
         let overrides = options.overrides.iter();
         let overrides = overrides.map(|path| origin(Kind::Override, manual::file_name(path), path));
         let tables = self.rules.tables.iter().zip(&options.additions);
@@ -78,27 +95,35 @@ impl Gradebook {
         self.origins.iter().find(|origin| origin.kind == kind && origin.table == table)
     }
 
-    /// Returns the files of the saved tables, and those with rows of unlisted students.
-    pub(super) fn all_origins(&mut self) -> impl Iterator<Item = &mut Origin> {
+    /// Returns true if a saved table was read from this file.
+    pub(super) fn has_table_from(&self, path: &Path) -> bool {
+        let path = InputFile::passed(path).path;
+        self.origins.iter().any(|origin| origin.file.path == path)
+    }
+
+    /// Returns the files of the roster and the saved tables, and those with rows of unlisted students.
+    pub(super) fn input_files(&mut self) -> impl Iterator<Item = &mut InputFile> {
         let rows = self.unlisted.values_mut().flat_map(|typed| &mut typed.rows);
-        rows.filter_map(|row| row.origin.as_mut()).chain(&mut self.origins)
+        let tables = rows.filter_map(|row| row.origin.as_mut()).chain(&mut self.origins);
+        tables.map(|origin| &mut origin.file).chain(&mut self.roster_origin)
     }
 
     /// Returns true if this command may drop a row: it names the row's file, or only empty tables.
     pub(super) fn may_drop(&self, old: &TypedRow) -> bool {
         let is_its_file = |new: &Origin| match &old.origin {
-            Some(origin) => new.path == origin.path,
+            Some(origin) => new.file.path == origin.file.path,
             // Earlier releases saved only the name. The tables of all exams have the same one.
-            None => !old.is_exam && new.path.ends_with(&old.row.table),
+            None => !old.is_exam && new.file.path.ends_with(&old.row.table),
         };
-        let mut passed = self.origins.iter().filter(|new| new.is_passed && new.kind == old.kind);
+        let mut passed =
+            self.origins.iter().filter(|new| new.file.is_passed && new.kind == old.kind);
         passed.any(|new| self.rules.rows(old.kind).is_empty() || is_its_file(new))
     }
 
     /// Returns a reason to stop for each file that this command does not name, and that has other
     /// rows than the saved ones.
     pub(super) fn edited_files(&self) -> Vec<String> {
-        let unnamed = self.origins.iter().filter(|old| !old.is_passed && old.path.is_file());
+        let unnamed = self.origins.iter().filter(|old| old.file.is_left_out());
         let stop = |origin: &Origin| {
             let how = match origin.kind {
                 Kind::Override => "--override",
@@ -106,16 +131,27 @@ impl Gradebook {
             };
             Some(format!(
                 "{} has changed since it was passed: {}. If it is still about this assignment, pass it again with {how}. To go on with the saved rows instead, rename the file",
-                origin.path.display(),
+                origin.file.path.display(),
                 self.edits(origin)?
             ))
         };
-        unnamed.filter_map(stop).collect()
+        unnamed.filter_map(stop).chain(self.edited_roster()).collect()
+    }
+
+    fn edited_roster(&self) -> Option<String> {
+        let file = self.roster_origin.as_ref().filter(|file| file.is_left_out())?;
+        let saved = self.rules.roster.as_ref()?;
+        let present = Sheet::read(&file.path, &columns::titles());
+        let is_same = present.is_ok_and(|now| now.header == saved.header && now.rows == saved.rows);
+        (!is_same).then(|| format!(
+            "{} has changed since it was passed. If it is still about this assignment, pass it again with --roster. To go on with the saved roster instead, rename the file",
+            file.path.display()
+        ))
     }
 
     /// Describes how a file differs from its saved rows, if it does.
     fn edits(&self, origin: &Origin) -> Option<String> {
-        let Ok(present) = manual::read(&origin.path, origin.kind) else {
+        let Ok(present) = manual::read(&origin.file.path, origin.kind) else {
             return Some("it is no longer a valid table".into());
         };
         let line = |row: &Manual| format!("{} for {}", row.text(), row.name());

@@ -11,7 +11,7 @@ use anyhow::{Result, bail};
 
 use super::history::History;
 use super::manual::{Directory, Manual, Word};
-use super::{Gradebook, deadline};
+use super::{Gradebook, deadline, reported};
 use crate::inbox::Entry;
 use crate::roster::Roster;
 use crate::roster::late::Due;
@@ -29,11 +29,15 @@ pub(super) struct Row<'a> {
     pub entry: &'a Entry,
     /// The started late days beyond grace and extension, if anything is known about them.
     pub late_days: Option<f64>,
+    /// The roster's words for the upload, if the late days can come from there.
+    pub reported: Option<String>,
     /// The cells that the instructor has typed into the roster.
     pub typed_days: Option<f64>,
     pub extension: Option<f64>,
     /// True if the platform's cell says that the student is excused.
     pub is_excused: bool,
+    /// True if Moodle's import would skip the cell.
+    pub is_locked: bool,
     /// The override, and its value in the course's points.
     pub set: Option<(&'a Manual, f64)>,
     /// The student's row in the table of overrides: the one with a [`Word`], if there are two.
@@ -43,6 +47,8 @@ pub(super) struct Row<'a> {
     /// The mark that the export already has.
     pub mark: Option<String>,
     pub added: Vec<&'a Manual>,
+    /// True if one of the added rows is for a group of several students.
+    pub shares_added: bool,
     /// The questions for a person. While there is one, the roster gets no number.
     pub doubts: Vec<String>,
 }
@@ -158,28 +164,33 @@ impl<'a> Plan<'a> {
         let due = rules.due.as_deref().map(Due::parse).transpose()?;
         let (grace, mut any_time) = (f64::from(rules.grace.unwrap_or(0)), false);
         let entries = &self.book.entries;
-        let had_column = self.book.had_late_days && self.penalty() > 0.0;
-        let decide = |roster| deadline::decide(roster, entries, due.as_ref(), grace, had_column);
+        let has_penalty = self.penalty() > 0.0;
+        let decide = |roster| deadline::decide(roster, entries, due.as_ref(), grace, has_penalty);
         let late = self.roster.as_ref().map(decide);
         for entry in entries {
             let doubts = entry.flags.clone();
             let mut row = Row {
                 entry,
                 late_days: None,
+                reported: None,
                 typed_days: None,
                 extension: None,
                 is_excused: false,
+                is_locked: false,
                 set: None,
                 decision: None,
                 is_shared: false,
                 mark: None,
                 added: vec![],
+                shares_added: false,
                 doubts,
             };
             if let Some((roster, at)) = self.roster.as_ref().zip(entry.row)
                 && let Some(student) = roster.students.get(&at)
             {
                 (row.typed_days, row.extension) = (student.late_days, student.extension);
+                row.reported = reported::words(roster, student, entry);
+                row.is_locked = student.is_locked;
                 row.is_excused = self.target.as_ref().is_some_and(|t| roster.is_excused(t, at));
                 row.mark = self.target.as_ref().and_then(|t| roster.mark(t, at)).map(Into::into);
                 if let Some(late) = late.as_ref().and_then(|all| all.get(&*entry.id)) {
@@ -289,9 +300,9 @@ impl Row<'_> {
         self.decision.is_some_and(|row| row.word == Some(word))
     }
 
-    /// Returns true if Canvas calls the work late, but the late days are unknown.
+    /// Returns true if Canvas calls the work late, but no late days are known or asked for.
     pub fn is_only_marked_late(&self) -> bool {
-        self.entry.marked_late && self.late_days.is_none()
+        self.entry.marked_late && self.late_days.is_none() && self.doubts.is_empty()
     }
 
     /// Returns true if a person has decided that the cell stays as it is.

@@ -16,7 +16,7 @@ use std::path::Path;
 
 use anyhow::Result;
 
-use super::history::{Cell, History};
+use super::history::{Cell, History, plain};
 use super::manual::{Manual, Word};
 use super::plan::{Plan, Row};
 use crate::record::{self, GradingResult, Score};
@@ -25,6 +25,10 @@ use crate::roster::target::Mark;
 use crate::roster::uploads::Download;
 use crate::text::printable;
 use crate::{regrade, report, sum};
+
+const LOCKED: &str = "Moodle says that its grade cannot be changed, so an import would skip it; \
+    remove the lock or the override in Moodle's gradebook and export again, or write `keep` for \
+    --override";
 
 /// The final result of an entry.
 pub(crate) struct Final {
@@ -95,6 +99,8 @@ impl Plan<'_> {
             private.extend(record.flags.clone());
         }
         private.extend(row.into_iter().flat_map(|row| row.doubts.clone()));
+        let is_skipped = row.zip(numbers).is_some_and(|(row, numbers)| is_skipped(row, numbers));
+        private.extend(is_skipped.then(|| LOCKED.to_owned()));
         score.notes.splice(..0, adjustments.clone());
         let mut public = self.for_students(&score);
         // With --out-of, the added points are for other work, so they are not part of "8 of 8".
@@ -115,7 +121,7 @@ impl Plan<'_> {
         let numbers = numbers.filter(|_| row.is_some_and(|row| !row.is_kept()));
         let cell = numbers.filter(|_| !score.needs_a_person()).map(|numbers| numbers.total);
         let advice = match numbers.map(Numbers::proposal) {
-            _ if !needs_advice || is_outdated => None,
+            _ if !needs_advice || is_outdated || is_skipped => None,
             _ if row.is_none_or(|row| !row.doubts.is_empty()) => None,
             Some(number) => Some(format!("If the score is right, write `accept {number:.2}`")),
             None => Some("To decide by hand, write a score such as 0, or `keep`,".into()),
@@ -137,7 +143,8 @@ impl Plan<'_> {
             counts_days: self.penalty() > 0.0 && row.set.is_none() && !row.is_kept(),
             total: numbers.map(|numbers| numbers.total),
         };
-        let changes = history.check(row, now, cell);
+        let mut changes = history.check(row, now, cell);
+        changes.extend(self.new_member(row));
         (history, changes)
     }
 
@@ -341,6 +348,12 @@ fn apply_word(
     score.notes.append(&mut score.flags);
     private.clear();
     true
+}
+
+/// Returns true if the platform would ignore a number that differs from its mark.
+fn is_skipped(row: &Row<'_>, numbers: Numbers) -> bool {
+    let has_it = row.mark.as_deref().map(plain) == Some(format!("{:.2}", numbers.total));
+    row.is_locked && !row.is_kept() && !has_it
 }
 
 /// Returns the sum of a student's added points, in the column's points.

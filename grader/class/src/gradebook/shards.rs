@@ -45,7 +45,7 @@ impl Gradebook {
         self.table_names.extend(other.table_names);
         self.departed.extend(other.departed);
         self.unlisted.extend(other.unlisted);
-        self.had_late_days |= other.had_late_days;
+        self.new_members.extend(other.new_members);
         self.history.extend(other.history);
         self.entries.extend(other.entries);
         self.entries.sort_by(|a, b| a.id.cmp(&b.id));

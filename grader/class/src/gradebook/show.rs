@@ -49,6 +49,7 @@ impl Plan<'_> {
             ("excused, so the cell stays", ids(|row| row.is_excused && row.set.is_none())),
             ("late", ids(|row| row.late_days > Some(0.0) && row.set.is_none())),
             ("marked as late by Canvas, nothing deducted", ids(|row| row.is_only_marked_late())),
+            ("locked in Moodle", ids(|row| row.is_locked)),
             ("with an override", ids(|row| row.decision.is_some())),
             (
                 "already marked, so another score needs review",
@@ -138,7 +139,7 @@ impl Plan<'_> {
             attempt += &format!(", {time}");
         }
         let late = match row.late_days {
-            _ if row.is_only_marked_late() => "marked by Canvas".to_owned(),
+            None if entry.marked_late => "marked by Canvas".to_owned(),
             Some(days) if days > 0.0 => format!("{days} d, -{}%", self.deduction(days)),
             Some(_) => "no".to_owned(),
             None => String::new(),

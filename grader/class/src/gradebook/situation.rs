@@ -37,17 +37,30 @@ pub(super) struct Work {
     sources: Option<String>,
     /// The version of the course, on which that hash depends.
     version: String,
+    /// The [checksum](crate::inbox::checksum) of the files. Releases before 0.1.27 did not save it.
+    checksum: Option<u32>,
 }
 
 impl Work {
     pub fn is_same(&self, other: &Work) -> bool {
-        self.sources == other.sources && (self.sources.is_some() || self.upload == other.upload)
+        self.sources == other.sources && (self.sources.is_some() || self.may_be(other))
     }
 
-    /// Returns true if the `next` report has this work under another hash. Only the name can tell
-    /// that, after the work was graded for the first time or with another version of the course.
+    /// Returns true if both are known to come from the same files, whatever their hashes are.
+    pub fn has_same_files(&self, other: &Work) -> bool {
+        self.checksum.is_some() && self.checksum == other.checksum
+    }
+
+    /// Returns true if neither the name nor the checksum shows other files.
+    fn may_be(&self, other: &Work) -> bool {
+        let checksums = self.checksum.zip(other.checksum);
+        self.upload == other.upload && checksums.is_none_or(|(ours, theirs)| ours == theirs)
+    }
+
+    /// Returns true if the `next` report has this work under another hash. That happens when
+    /// the work is graded for the first time, or with another version of the course.
     pub fn becomes(&self, next: &Work) -> bool {
-        self.upload == next.upload && (self.sources.is_none() || self.version != next.version)
+        self.may_be(next) && (self.sources.is_none() || self.version != next.version)
     }
 }
 
@@ -60,23 +73,25 @@ impl Plan<'_> {
         seen: Option<&Situation>,
     ) -> Situation {
         let has_flag = |flag: &str| record.flags.iter().any(|other| other == flag);
-        // A stale record was not compared with the download, so only the name can tell.
+        let mut work = Work {
+            upload: row.entry.upload.clone(),
+            sources: None,
+            version: tracks::version(&record.conditions).to_owned(),
+            checksum: row.entry.checksum,
+        };
+        // A stale record was not compared with the download, so its hash tells nothing.
         let stale = seen.map(|seen| &seen.work).filter(|_| has_flag(STALE));
-        let has_new_name = stale.is_some_and(|work| work.upload != row.entry.upload);
-        let sources = match &record.result {
-            _ if has_flag(CHANGED) || has_new_name => None,
+        let has_new_files = stale.is_some_and(|earlier| !earlier.may_be(&work));
+        work.sources = match &record.result {
+            _ if has_flag(CHANGED) || has_new_files => None,
             GradingResult::Refused { why } => Some(why.clone()),
             _ => Some(record.sources.clone()),
         };
         let kept_percent = 100.0 - self.deduction(row.late_days.unwrap_or(0.0));
         let number = (record.points + record.extra) * kept_percent / 100.0 * self.factor();
         let added: f64 = row.added.iter().map(|added| added.points).sum();
-        let is_graded = sources.is_some() && record.result == GradingResult::Graded;
-        let version = tracks::version(&record.conditions).to_owned();
-        let work = match stale {
-            Some(work) if !has_new_name => work.clone(),
-            _ => Work { upload: row.entry.upload.clone(), sources, version },
-        };
+        let is_graded = work.sources.is_some() && record.result == GradingResult::Graded;
+        let work = stale.filter(|_| !has_new_files).cloned().unwrap_or(work);
         let group = match seen {
             Some(seen) if row.entry.group.is_empty() => seen.group.clone(),
             _ => row.entry.group.clone(),

@@ -75,6 +75,7 @@ const SECTION: &[&str] = &[
     "入學年份",
 ];
 pub(super) const STATUS: &[&str] = &["status"];
+pub(super) const CHANGEABLE: &[&str] = &["gradecanbechanged"];
 pub(super) const DELAY: &[&str] = &["latenesshms"];
 pub(super) const TIME: &[&str] = &["lastmodifiedsubmission", "submissiontime"];
 pub(super) const SUBMISSION: &[&str] = &["submissionid"];
@@ -260,6 +261,7 @@ pub(super) fn uses(sheet: &Sheet) -> Vec<Option<&'static str>> {
         (LATE, "the late days"),
         (EXTENSION, "the days that are subtracted from the late days"),
         (STATUS, "lateness and drafts, in Moodle's words"),
+        (CHANGEABLE, "the grades that an import would skip"),
         (DELAY, "lateness"),
         (TIME, "the time for --due"),
         (deadline(sheet), "a student's own deadline"),

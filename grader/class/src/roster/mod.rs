@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, bail};
 
-use columns::{DELAY, EXTENSION, GROUP, Identity, LATE, STATUS, SUBMISSION, TIME};
+use columns::{CHANGEABLE, DELAY, EXTENSION, GROUP, Identity, LATE, STATUS, SUBMISSION, TIME};
 use sheet::{Sheet, fold};
 use uploads::Platform;
 
@@ -41,6 +41,8 @@ pub(crate) struct Student {
     pub label: String,
     /// The name, or an empty string.
     name: String,
+    /// The name of the student's group, or an empty string.
+    pub group: String,
     /// The late days that the instructor has entered.
     pub late_days: Option<f64>,
     /// The days that the instructor has granted.
@@ -61,6 +63,8 @@ pub(crate) struct Student {
     pub submission: String,
     /// True if the roster describes submissions, but none of this student.
     pub is_absent: bool,
+    /// True if the grade is locked or overridden in Moodle's gradebook, so that an import skips it.
+    pub is_locked: bool,
 }
 
 impl Student {
@@ -155,6 +159,7 @@ impl Roster {
             [id, GROUP, LATE, EXTENSION, STATUS, DELAY, TIME, SUBMISSION, github, deadline]
                 .map(|titles| sheet.column(titles));
         let facts = sheet.columns(&[TIME, DELAY, SUBMISSION].concat());
+        let changeable = sheet.column(CHANGEABLE);
         let role = sheet.column(&["role"]).filter(|_| columns::is_classroom(&sheet));
         for (row, cells) in sheet.rows.iter().enumerate() {
             if role.is_some_and(|at| !["", "student"].contains(&&*fold(&cells[at]))) {
@@ -198,6 +203,8 @@ impl Roster {
                 is_absent: status.starts_with("No submission")
                     || !facts.is_empty()
                         && facts.iter().all(|at| matches!(cells[*at].trim(), "" | "-")),
+                is_locked: changeable.is_some_and(|at| fold(&cells[at]) == "no"),
+                group: group.to_owned(),
                 label,
                 name,
             };

@@ -56,7 +56,7 @@ fn canvas_gets_its_gradebook_back() {
     let imitation = "libo_12_502_13_999_jose_attempt_2030-01-01-00-00-00_a.zip";
     upload(&class, imitation, false);
     grade(&class, CANVAS, &[]).ends(2).complains("\"Project 1 (77)\"] with --column");
-    let ran = grade(&class, CANVAS, &["--column", "project 1"]);
+    let ran = grade(&class, CANVAS, &["--column", "project 1", "--late-penalty", "0"]);
     ran.ends(1).says("review: Núñez, José (jose): missing").says("3 of 3 records");
     // The grades of the quiz are left out, because an import would restore them.
     let filled = "\u{feff}Student,ID,SIS User ID,SIS Login ID,Section,Project 1 (77)
@@ -221,8 +221,8 @@ fn outdated_records_are_never_published_silently() {
     let only = |more: &[&str]| class.grade(&[&["--no-sandbox", "--only", "zoe"], more].concat());
     class.replace("course/grader/course.toml", "weight = 2", "weight = 0");
     only(&[]).says("changed: bo: 5.50 -> 7.00: the weights changed");
-    for other in [["--hidden-seeds", "7"], ["--stages", "2"]] {
-        only(&other).ends(1).says("review: bo: it was graded under other conditions");
+    for other in [&["--hidden-seeds", "7"][..], &["--stages", "2", "--fresh"]] {
+        only(other).ends(1).says("review: bo: it was graded under other conditions");
         assert!(class.read("out/class.csv").contains("\nbo,7.00,10,"));
     }
     assert_eq!(class.score("bo").flags, [""; 0]);

@@ -33,26 +33,6 @@ fn a_lower_score_waits_until_it_is_accepted_or_the_better_work_is_back() {
 }
 
 #[test]
-fn the_review_of_late_work_warns_that_its_days_stay() {
-    const WARNING: &str = "its late days may also apply to work that is put back";
-    let program = Program::new();
-    let punctual = Folder::new(&program).with_moodle("").gives("", ["80.00"; 2]);
-    let worse = punctual.with(MAILED, "// Partial\n");
-    let late = worse.with_moodle(" - 10 hours late");
-    let said = late.output("");
-    assert!(said.contains(WARNING) && said.contains("a score by hand"), "{said}");
-
-    let asked = late.gives("", ["80.00", ""]);
-    asked.with(MAILED, "// Full\n").gives("", ["80.00", "72.00"]);
-    let by_hand = asked.with_table("set.csv", "bo@x,80 of 100,The punctual work counts\n");
-    by_hand.gives("--override ./set.csv", ["80.00"; 2]);
-
-    for said in [worse.output(""), late.output("--late-penalty 0")] {
-        assert!(said.contains("lower score") && !said.contains(WARNING), "{said}");
-    }
-}
-
-#[test]
 fn an_excuse_only_delays_the_review() {
     let program = Program::new();
     let excused = graded(&program).with(MAILED, "// Partial\n").with_canvas("", "EX");

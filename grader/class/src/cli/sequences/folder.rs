@@ -3,7 +3,7 @@
 use grader::model::tree::{self, Files};
 
 use super::facts::{inside, with_header};
-use super::instructor::class;
+use super::instructor::{bare_class, class};
 use super::program::Program;
 
 const LATE_FILE: &str = "download/bo_LATE_12_901_work/kv/src/lib.rs";
@@ -15,14 +15,21 @@ const WORKSHEET: &str = "Identifier,Email address,Grade,Maximum Grade,Status";
 pub struct Folder<'a> {
     program: &'a Program,
     pub files: Files,
+    /// Makes a command from its options.
+    command: fn(&str) -> String,
 }
 
 impl<'a> Folder<'a> {
     pub fn new(program: &'a Program) -> Self {
-        Folder { program, files: Files::new() }
+        Folder { program, files: Files::new(), command: class }
             .with("download/ada/kv/src/lib.rs", "// Full\n")
             .with("download/bo/kv/src/lib.rs", "// Full\n")
             .with("export.csv", "username\nada\nbo\n")
+    }
+
+    /// From now on, commands rely on the saved roster and scale.
+    pub fn with_bare_commands(&self) -> Self {
+        Folder { command: bare_class, ..self.clone() }
     }
 
     pub fn with(&self, path: &str, content: impl Into<Vec<u8>>) -> Self {
@@ -71,13 +78,13 @@ impl<'a> Folder<'a> {
 
     /// Returns the output of the command.
     pub fn output(&self, options: &str) -> String {
-        self.program.run(class(options), self.files.clone()).said
+        self.program.run((self.command)(options), self.files.clone()).said
     }
 
     /// Runs the command, and checks the cells of Ada and Bo. Returns the folder after that.
     #[track_caller]
     pub fn gives(&self, options: &str, cells: [&str; 2]) -> Self {
-        let ran = self.program.run(class(options), self.files.clone());
+        let ran = self.program.run((self.command)(options), self.files.clone());
         assert!(ran.end.is_ok(), "{:?}", ran.end);
         let upload = tree::text(&ran.out, "roster.csv").unwrap().replace('"', "");
         let number = |name| {
@@ -95,7 +102,7 @@ impl<'a> Folder<'a> {
     #[track_caller]
     pub fn stops(&self, options: &str, cause: &str) {
         for options in [options.to_owned(), format!("{options} --plan")] {
-            let ran = self.program.run(class(&options), self.files.clone());
+            let ran = self.program.run((self.command)(&options), self.files.clone());
             assert!(ran.end.as_ref().is_err_and(|why| why.contains(cause)), "{:?}", ran.end);
             assert!(inside("out", &ran.out).iter().all(|(path, text)| self.files[path] == *text));
         }

@@ -48,10 +48,6 @@ fn late_work_needs_its_days_after_an_empty_column_has_vanished() {
     let late = exported.with_late_file().gives("", ["80.00", ""]);
     late.with_canvas(",late days", ",1").gives("", ["80.00", "72.00"]);
     late.gives("--late-penalty 0", ["80.00"; 2]);
-
-    // An instructor who has never had the column leaves the deduction to Canvas.
-    let graded = Folder::new(&program).with_canvas("", "").gives("", ["80.00"; 2]);
-    graded.with_late_file().gives("", ["80.00"; 2]);
 }
 
 #[test]

@@ -305,10 +305,14 @@ fn write(facts: &mut Facts, student: usize, points: Points) {
     rows.entry(student).or_insert(Row { points, wording: 0 }).points = points;
 }
 
+/// Returns a command that names only the folders and these options.
+pub fn bare_class(options: &str) -> String {
+    // Without --work, each run would ask cargo for its target folder.
+    format!("class ./download --out ./out --work ./work {options}")
+}
+
 /// Returns the command of "A semester" with more options.
 pub fn class(options: &str) -> String {
-    // Without --work, each run would ask cargo for its target folder.
-    let folders = "./download --out ./out --work ./work";
-    let command = format!("class {folders} --roster ./export.csv {options}");
+    let command = bare_class(&format!("--roster ./export.csv {options}"));
     if options.contains("--out-of") { command } else { format!("{command} --out-of {OUT_OF}") }
 }

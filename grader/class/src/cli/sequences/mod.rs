@@ -11,17 +11,19 @@
 //!
 //! The [`program`] is the real one, from its command line to its files. Only the builds and the
 //! tests of submissions are replaced. Each command runs in a new place, so every step also moves
-//! the assignment's folder. [`falls`], [`guards`], [`messages`], [`shards`] and [`releases`] test
-//! single cases that the model has no facts for.
+//! the assignment's folder. [`falls`], [`forgotten`], [`guards`], [`messages`], [`platforms`],
+//! [`shards`] and [`releases`] test single cases that the model has no facts for.
 
 mod advice;
 mod facts;
 mod falls;
 mod folder;
+mod forgotten;
 mod guards;
 mod instructor;
 mod messages;
 mod model;
+mod platforms;
 mod program;
 mod releases;
 mod shards;

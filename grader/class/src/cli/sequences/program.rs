@@ -170,7 +170,7 @@ impl Backend for Recorded {
             rustc: "none".into(),
             sandbox: "none".into(),
             stages: self.stages().iter().map(|stage| stage.id.clone()).collect(),
-            hidden_seeds: Vec::new(),
+            hidden_seeds: running.plan.hidden.clone(),
         };
         let blank = submission::blank(&self.stages(), &conditions);
         let mut grade = |accepted| Ok((recorded(&accepted, blank.clone()), Times::default()));
