@@ -452,10 +452,10 @@ fn unpack(
         .flat_map(|(intake, (_, entries))| entries.iter().map(move |entry| (intake, entry)))
     {
         let (sources, flags) = match intake.read(entry) {
-            Ok(Accepted { mut sources, flags, is_merged, .. }) => {
+            Ok(Accepted { mut sources, flags, solved, is_merged, .. }) => {
                 // `similar` warns of work without a record.
                 if is_merged {
-                    sources.insert(BASE.into(), intake.short_record().json().into());
+                    sources.insert(BASE.into(), intake.short_record(&solved).json().into());
                 }
                 (sources, flags)
             }

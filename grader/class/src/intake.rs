@@ -110,12 +110,15 @@ impl Intake {
         HandedIn::new(files.sources, &files.others).is_on_track
     }
 
-    /// Returns a record for merged sources. It names today's release and this track, and has no text
-    /// to merge again.
-    pub fn short_record(&self) -> Base {
+    /// Returns a record for merged sources. It names today's release, this track and the holes that
+    /// came `solved`, and has no text to merge again.
+    pub fn short_record(&self, solved: &Solved) -> Base {
         let mut others = self.base.others.clone();
         others.retain(|path, _| path == track::FILE);
-        Base { course: self.base.course.clone(), sources: BTreeMap::new(), others }
+        let markers: String =
+            solved.holes().map(|id| format!("// BEGIN SOLUTION {id}\n")).collect();
+        let sources = (!solved.is_empty()).then(|| ("came-solved".to_owned(), markers));
+        Base { course: self.base.course.clone(), sources: BTreeMap::from_iter(sources), others }
     }
 
     /// Reads an entry. The error is the reason for a refusal.

@@ -77,6 +77,11 @@ impl Solved {
         self.0.contains(hole)
     }
 
+    /// Returns the ids of the holes. A submission may have made them up.
+    pub fn holes(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(String::as_str)
+    }
+
     /// Returns the ids of those `stages` in which at least one hole came solved.
     pub fn among<'a>(&self, stages: impl IntoIterator<Item = &'a Stage>) -> Vec<&'a str> {
         let is_solved = |stage: &&Stage| stage.holes.iter().any(|hole| self.has(&hole.id));

@@ -81,7 +81,8 @@ fn the_whole_work_shows_who_took_a_checkpoint() {
     course.write(&format!("class/cy/{reader}"), &course.read(&format!("class/bo/{reader}")));
     let takers = "is left out for: ada; bo (only in project4-txn/src)";
     let ran = compare(&course, &["--stages", "4", "--checkpoint", "4b"]);
-    ran.ends(0).says(&format!("{takers} Only")).says("for 1 student with");
+    ran.ends(0).says(&format!("{takers} The course's code in stage 4A came solved"));
+    ran.says("against the reference, for: cy Only").says("for 1 student with");
     assert!(course.read("page.html").contains(takers));
     assert_eq!(paired(&course), ["cy, reference"]);
     assert!(pairs(&course)[0].share > 0.99);

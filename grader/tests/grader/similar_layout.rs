@@ -79,7 +79,8 @@ fn rustfmt_hides_no_copy_and_makes_no_starter_suspicious() {
         }
     }
     course.grade(&["similar", "class", "--json", "out.json"]).ends(0).omits("starter-");
-    assert_eq!(paired(&course), ["narrow, reference", "narrow, usual", "usual, reference"]);
+    // Both copies have their markers, so in any layout they match only the reference.
+    assert_eq!(paired(&course), ["narrow, reference", "usual, reference"]);
     for pair in pairs(&course) {
         assert!(pair.share >= 0.99, "{} has {}", pair.who, pair.share);
     }

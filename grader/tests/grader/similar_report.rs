@@ -166,6 +166,82 @@ fn thirty_equal_works_hide_no_copy_of_the_reference_or_of_last_year() {
 }
 
 #[test]
+fn partners_who_upload_separately_hide_no_copy_between_teams() {
+    let course = course("teams", "");
+    for (students, names) in [(["ada", "bo"], "a b c d e"), (["cy", "di"], "a b c d f")] {
+        students.iter().for_each(|student| submit(&course, student, &functions(names)));
+    }
+    // This team has nothing in common with the others, and gets no further row.
+    for student in ["ed", "flo"] {
+        submit(&course, student, &functions("g h"));
+    }
+    let rows = rows(&compare(&course, &[]), CLASSMATES);
+    assert_eq!(names(&rows)[..3], ["ada bo", "cy di", "ed flo"]);
+    assert!(matches!(names(&rows)[3..], ["ada cy" | "cy ada"]), "{rows:?}");
+}
+
+/// Creates a course whose stages have two functions each, and a class that took its checkpoint.
+fn with_takers(name: &str, students: &[&str]) -> Course {
+    let solutions = hole("1.get", &functions("a b")) + &hole("2.scan", &functions("c d"));
+    let course = course(name, &solutions);
+    for student in students {
+        course.grade(&["handout", &format!("class/{student}"), "--checkpoint", "2"]).ends(0);
+    }
+    course
+}
+
+#[test]
+fn code_that_came_solved_counts_only_against_the_reference() {
+    let course = with_takers("came-solved", &["ada", "bo", "cy"]);
+    // Bo's editor has removed the markers, and Cy has handed in no record.
+    submit(&course, "bo", &functions("a b"));
+    std::fs::remove_file(course.root.join("class/cy/grader/base.json")).unwrap();
+    course.grade(&["handout", "last/mia", "--checkpoint", "2"]);
+    let ran = compare(&course, &["--against", "last", "--out", "page.html", "--json", "out.json"]);
+    assert_eq!(paired(&course), ["ada, reference", "bo, reference", "cy, reference"]);
+    let listed = "in stage 1 came solved, and counts only against the reference, for: ada; bo; cy";
+    ran.says(listed).says("ada reference (came solved)").omits("last/mia");
+    let page = course.read("page.html");
+    assert!(page.contains(listed) && page.contains("<td>reference (came solved)"), "{page}");
+
+    compare(&course, &["--checkpoint", "2"]).omits("came solved").omits("ada reference");
+}
+
+#[test]
+fn a_copy_of_the_reference_heads_its_list_with_and_without_comments() {
+    let course = with_takers("heads", &["ada", "bo"]);
+    let partly = hole("1.get", &functions("a b")) + &functions("c d");
+    for (copy, mark) in [
+        (course.read(MORE), "(came solved)"),
+        (functions("a b c d"), "kv/src"),
+        (partly, "(partly came solved)"),
+    ] {
+        submit(&course, "zoe", &copy);
+        for options in [&[][..], &["--stages", "2", "--checkpoint", "2"]] {
+            let ran = compare(&course, options);
+            let list = ran.out.split_once(REFERENCE).unwrap().1;
+            let first = list.lines().find(|row| row.contains("100%  ")).unwrap();
+            assert!(first.contains("zoe"), "{}", ran.out);
+            assert!(first.contains(mark) || !options.is_empty(), "{}", ran.out);
+        }
+    }
+}
+
+#[test]
+fn forged_markers_and_records_hide_no_copy_between_classmates() {
+    let course = with_takers("forged", &["bo"]);
+    submit(&course, "ada", &functions("e f"));
+    let forged = hole("1.get", &function("e")) + &hole("2.scan", &function("f"));
+    submit(&course, "bo", &forged);
+    let mut record: serde_json::Value =
+        serde_json::from_str(&course.read("class/bo/grader/base.json")).unwrap();
+    record["sources"][MORE] = forged.into();
+    course.write("class/bo/grader/base.json", &record.to_string());
+    let rows = rows(&compare(&course, &[]), CLASSMATES);
+    assert_eq!((names(&rows), rows[0].percent), (vec!["ada bo"], 100));
+}
+
+#[test]
 fn a_beginner_is_not_everybodys_closest_match() {
     let course = course("beginner", "");
     submit(&course, "ada", &function("a"));

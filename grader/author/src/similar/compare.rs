@@ -91,74 +91,112 @@ pub(super) struct Comparison<'a> {
     /// The class, followed by the other works. Their tokens are not needed.
     pub works: &'a [Work],
     own: Vec<OwnCode>,
-    /// The weights of each student's fingerprints, in the order of their hashes.
-    weights: Vec<Vec<(u64, f64)>>,
-    /// For each student who has own code, the share of it in each work.
-    shares: Vec<Option<Vec<f64>>>,
+    /// The result for each student's own code.
+    students: Vec<Weighed>,
+    /// The code that counts against the reference, for each student with code that came solved.
+    with_solved: BTreeMap<usize, (OwnCode, Weighed)>,
+}
+
+/// The result for the code of one student.
+struct Weighed {
+    /// The weights of the fingerprints, in the order of their hashes.
+    weights: Vec<(u64, f64)>,
+    /// The share of the code in each work, unless there is no code.
+    shares: Option<Vec<f64>>,
 }
 
 impl<'a> Comparison<'a> {
-    /// Compares works whose own code is known. `own` has the same order as `works`.
-    pub fn new(works: &'a [Work], own: Vec<OwnCode>) -> Self {
+    /// Compares works whose own code is known. `own` has the same order as `works`, and
+    /// `with_solved` replaces some of it against the reference.
+    pub fn new(
+        works: &'a [Work],
+        own: Vec<OwnCode>,
+        with_solved: BTreeMap<usize, OwnCode>,
+    ) -> Self {
         let common = frequency(works);
         let class = works.iter().filter(|w| w.kind == Kind::Submission).count();
-        let weights = cores::map(&own[..class], |own| weights(own, &common, class));
         let mut owners = BTreeMap::<u64, Vec<usize>>::new();
         for (work, own) in own.iter().enumerate() {
             for (hash, _) in &own.lengths {
                 owners.entry(*hash).or_default().push(work);
             }
         }
-        let shares = cores::map(&weights, |weights| {
+        let weigh = |own: &OwnCode| {
+            let weights = weights(own, &common, class);
             let all: f64 = weights.iter().map(|(_, weight)| weight).sum();
             let mut both = vec![0.0; works.len()];
-            for (hash, weight) in weights {
-                for work in &owners[hash] {
+            for (hash, weight) in &weights {
+                for work in owners.get(hash).into_iter().flatten() {
                     both[*work] += weight;
                 }
             }
-            (all > 0.0).then(|| both.iter().map(|both| both / all).collect())
+            let shares = (all > 0.0).then(|| both.iter().map(|both| both / all).collect());
+            Weighed { weights, shares }
+        };
+        let students = cores::map(&own[..class], weigh);
+        let with_solved = with_solved.into_iter().map(|(student, code)| {
+            let weighed = weigh(&code);
+            (student, (code, weighed))
         });
-        Comparison { works, own, weights, shares }
+        let with_solved = with_solved.collect();
+        Comparison { works, own, students, with_solved }
     }
 
     /// Compares works that still have their tokens.
     pub fn of_tokens(works: &'a [Work]) -> Self {
-        Self::new(works, cores::map(works, OwnCode::of))
+        Self::new(works, cores::map(works, OwnCode::of), BTreeMap::new())
     }
 
     /// Returns the number of works in the class.
     pub fn class(&self) -> usize {
-        self.shares.len()
+        self.students.len()
     }
 
-    /// Returns a student's share in each work, or `None` if the student has no own code.
-    pub fn shares(&self, student: usize) -> Option<&[f64]> {
-        self.shares[student].as_deref()
+    /// Returns the code of a student that counts against works of this kind.
+    fn code(&self, student: usize, against: Kind) -> (&OwnCode, &Weighed) {
+        match self.with_solved.get(&student) {
+            Some((code, weighed)) if against == Kind::Reference => (code, weighed),
+            _ => (&self.own[student], &self.students[student]),
+        }
+    }
+
+    /// Returns true if the student has code that counts against works of this kind.
+    pub fn has_code(&self, student: usize, against: Kind) -> bool {
+        self.code(student, against).1.shares.is_some()
+    }
+
+    /// Returns a student's share in a work.
+    pub fn share(&self, student: usize, work: usize) -> f64 {
+        let (_, weighed) = self.code(student, self.works[work].kind);
+        weighed.shares.as_ref().map_or(0.0, |all| all[work])
+    }
+
+    /// Returns the words that mark a student's match with a work, if its code came solved.
+    pub fn mark(&self, student: usize, work: usize) -> Option<&'static str> {
+        if self.works[work].kind != Kind::Reference || !self.with_solved.contains_key(&student) {
+            return None;
+        }
+        // A checkpoint must not pass as the excuse for a copy of the later stages.
+        let has_more = self.students[student].shares.as_ref().is_some_and(|all| all[work] >= WORTH);
+        Some(if has_more { "partly came solved" } else { "came solved" })
     }
 
     /// Finds the spans of a student's work in another one.
     pub fn pair(&self, left: usize, right: usize, share: f64) -> Pair {
-        let weights = &self.weights[left];
+        let (code, Weighed { weights, .. }) = self.code(left, self.works[right].kind);
         let weight = |hash| weights[weights.partition_point(|(other, _)| *other < hash)].1;
-        Pair {
-            left,
-            right,
-            share,
-            spans: spans::between(&self.own[left], &self.own[right], weight),
-        }
+        Pair { left, right, share, spans: spans::between(code, &self.own[right], weight) }
     }
 
     /// Works like [`pairs`].
     pub fn pairs(&self) -> Vec<Pair> {
-        let share_in = |student, work: usize| self.shares(student).map_or(0.0, |all| all[work]);
         let mut worthy = Vec::new();
         for left in 0..self.class() {
             for right in left + 1..self.works.len() {
                 // A copied half of a long work can be all of a short one, so use the higher of the
                 // two shares.
-                let back = if right < self.class() { share_in(right, left) } else { 0.0 };
-                let share = share_in(left, right).max(back);
+                let back = if right < self.class() { self.share(right, left) } else { 0.0 };
+                let share = self.share(left, right).max(back);
                 if share >= WORTH {
                     worthy.push((left, right, share));
                 }

@@ -8,6 +8,7 @@ use grader::generate::cut::Cut;
 use grader::generate::markers;
 use grader::generate::packages::{cut_package, starter_sources};
 use grader::grading::report::progress::Progress;
+use grader::model::checkpoint::{Solved, name_stages};
 use grader::model::course::Course;
 use grader::model::handed_in::{HandedIn, Release};
 use grader::model::track;
@@ -17,6 +18,7 @@ use grader::model::workspace::Workspace;
 use super::assignment::Assignment;
 use super::handed::Handed;
 use super::own::OwnCode;
+use super::solved::Solutions;
 use super::tokens::{Token, names, tokens};
 use super::winnow::{Print, prints, runs};
 use super::{cores, partners};
@@ -192,16 +194,25 @@ pub(crate) struct Options<'a> {
 pub(crate) struct Remarks {
     /// The names of the submissions that took each checkpoint, with their crates if not all.
     pub takers: BTreeMap<String, Vec<String>>,
+    /// The names of the works with code that came solved, by the words for their solved stages.
+    pub solved: BTreeMap<String, Vec<String>>,
     /// The names of the submissions that may still have given code of an older release.
     pub unmerged: Vec<String>,
 }
 
 impl Remarks {
-    /// Returns a sentence for each checkpoint that a student took.
+    /// Returns a sentence for each checkpoint that a student took, whether it was named or not.
     pub fn checkpoints(&self) -> impl Iterator<Item = String> {
-        self.takers.iter().map(|(checkpoint, names)| {
+        let named = self.takers.iter().map(|(checkpoint, names)| {
             format!("The code of checkpoint {checkpoint} is left out for: {}", names.join("; "))
-        })
+        });
+        let others = self.solved.iter().map(|(stages, names)| {
+            format!(
+                "The course's code in {stages} came solved, and counts only against the reference, for: {}",
+                names.join("; ")
+            )
+        });
+        named.chain(others)
     }
 
     /// Adds the names of other submissions. All lists stay sorted.
@@ -221,8 +232,10 @@ impl Remarks {
 #[derive(Default)]
 pub(super) struct Reading {
     pub corpus: Corpus,
-    /// The own code of each work of the corpus.
+    /// The own code of each work of the corpus, without any that came solved.
     pub own: Vec<OwnCode>,
+    /// The own code including the code that came solved, by the index of each work that has some.
+    pub with_solved: BTreeMap<usize, OwnCode>,
     pub remarks: Remarks,
 }
 
@@ -264,28 +277,36 @@ pub(super) fn with_options(
             if left_out.is_empty() { "" } else { "; unpack archives first" }
         );
     }
-    let reduce = |mut work: Work| {
+    let solutions = Solutions::new(&reference, &starter);
+    let reduce = |mut work: Work, solved_holes: &BTreeSet<String>| {
         // Not earlier, because the other crates also show who took a checkpoint.
         assignment.limit(&mut work);
-        let own = OwnCode::of(&work);
+        let own = OwnCode::without(&work, &solutions.runs(solved_holes));
+        let with_solved = (!solved_holes.is_empty()).then(|| OwnCode::of(&work));
+        let with_solved = with_solved.filter(|all| all.lengths.len() > own.lengths.len());
         if *only_closest {
             work.sources.iter_mut().for_each(|source| source.tokens = Vec::new());
         }
         // The lexer keeps a copy of each text that its thread has read.
         proc_macro2::extra::invalidate_current_thread_spans();
-        (work, own)
+        (work, own, with_solved)
     };
 
     progress.phase("reading the submissions", found.len());
     let submissions = cores::map(&groups, |group| -> Result<_> {
-        let (work, remarks) = reader.group(group, &starter, &handed, progress)?;
-        Ok((reduce(work), remarks))
+        let (work, solved_holes, remarks) = reader.group(group, &starter, &handed, progress)?;
+        Ok((reduce(work, &solved_holes), solved_holes, remarks))
     });
     let mut reading = Reading::default();
     reading.corpus.left_out = left_out;
     for submission in submissions {
-        let (work, remarks) = submission?;
-        reading.add(work);
+        let ((work, own, with_solved), solved_holes, remarks) = submission?;
+        if let Some(with_solved) = with_solved {
+            let names = reading.remarks.solved.entry(stages_of(course, &solved_holes)).or_default();
+            names.push(work.name.clone());
+            reading.with_solved.insert(reading.own.len(), with_solved);
+        }
+        reading.add(work, own);
         reading.remarks.absorb(remarks);
     }
     for other in others {
@@ -294,10 +315,12 @@ pub(super) fn with_options(
         let works = cores::map(&found, |(name, root)| -> Result<_> {
             progress.step(name);
             let name = format!("{}/{name}", file_name(other));
-            Ok(reduce(starter.work(name, Kind::Other, &reader.read(root)?.0.sources)))
+            let work = starter.work(name, Kind::Other, &reader.read(root)?.work.sources);
+            Ok(reduce(work, &BTreeSet::new()))
         });
         for work in works {
-            reading.add(work?);
+            let (work, own, _) = work?;
+            reading.add(work, own);
         }
     }
     progress.phase("comparing", 0);
@@ -307,15 +330,22 @@ pub(super) fn with_options(
     }
     assignment.limit(&mut solution);
     let own = OwnCode::of(&solution);
-    reading.add((solution, own));
+    reading.add(solution, own);
     Ok(reading)
 }
 
 impl Reading {
-    fn add(&mut self, (work, own): (Work, OwnCode)) {
+    fn add(&mut self, work: Work, own: OwnCode) {
         self.corpus.works.push(work);
         self.own.push(own);
     }
+}
+
+/// Names the stages of these holes.
+fn stages_of(course: &Course, holes: &BTreeSet<String>) -> String {
+    let has_one = |stage: &&str| holes.iter().any(|hole| hole.split('.').next() == Some(stage));
+    let stages = course.stages.iter().map(|stage| stage.id.as_str());
+    name_stages(&Vec::from_iter(stages.filter(has_one)))
 }
 
 /// Returns the workspaces in a folder, which may be a workspace itself. Also returns the names of
@@ -359,6 +389,14 @@ struct Reader<'a> {
     given: BTreeSet<&'a String>,
 }
 
+/// The files of one folder.
+struct Merged {
+    work: HandedIn,
+    /// True if the work is known to be of today's release now.
+    is_current: bool,
+    solved: Solved,
+}
+
 impl<'a> Reader<'a> {
     fn new(tracks: &[(&Workspace, &'a Course)], packages: &'a [String]) -> Result<Self> {
         let mut reader = Reader { packages, releases: Vec::new(), given: BTreeSet::new() };
@@ -370,19 +408,22 @@ impl<'a> Reader<'a> {
         Ok(reader)
     }
 
-    /// Reads the submissions of a group, which must not be empty, as one work.
+    /// Reads the submissions of a group, which must not be empty, as one work. Also returns the
+    /// holes that came solved for any member.
     fn group(
         &self,
         group: &[&Member],
         starter: &Starter,
         handed: &Handed,
         progress: &Progress,
-    ) -> Result<(Work, Remarks)> {
+    ) -> Result<(Work, BTreeSet<String>, Remarks)> {
+        let mut solved_holes = BTreeSet::new();
         let mut remarks = Remarks::default();
         let mut read = |(name, root): &Member| -> Result<Work> {
             progress.step(name);
-            let (theirs, is_merged) = self.read(root)?;
-            remarks.unmerged.extend((!is_merged).then(|| name.clone()));
+            let Merged { work: theirs, is_current, solved } = self.read(root)?;
+            solved_holes.extend(solved.holes().map(String::from));
+            remarks.unmerged.extend((!is_current).then(|| name.clone()));
             let mut work = starter.work(name.clone(), Kind::Submission, &theirs.sources);
             let is_on_track = theirs.is_on_track == Some(true);
             for taken in handed.leave_out(&mut work, is_on_track) {
@@ -395,17 +436,17 @@ impl<'a> Reader<'a> {
         for partner in &group[1..] {
             work.absorb(read(partner)?);
         }
-        Ok((work, remarks))
+        Ok((work, solved_holes, remarks))
     }
 
-    /// Also returns true if the work is known to be of today's release now.
-    fn read(&self, root: &Path) -> Result<(HandedIn, bool)> {
+    fn read(&self, root: &Path) -> Result<Merged> {
         let mut work = HandedIn::read(root, self.packages)?;
+        let solved = Solved::in_submission(&work.sources, work.record.as_ref());
         let track = if work.is_on_track == Some(true) { self.releases.len() - 1 } else { 0 };
         let merge = work.upgrade(&self.releases[track]);
-        let is_merged = work.record.is_some() && merge.doubts.is_empty();
+        let is_current = work.record.is_some() && merge.doubts.is_empty();
         work.sources.retain(|path, _| tree::is_source(path, "") && !self.given.contains(path));
-        Ok((work, is_merged))
+        Ok(Merged { work, is_current, solved })
     }
 }
 

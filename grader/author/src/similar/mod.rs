@@ -6,6 +6,7 @@
 //! starter is removed. [Winnowing](winnow) selects some fingerprints of the rest. A fingerprint
 //! that most of the class has [counts less](compare). [`partners`] may share code, so their
 //! submissions form one work. Checkpoints are removed only for the students who were [`handed`] them.
+//! Code that came [`solved`] from any other checkpoint counts only against the reference.
 //! With `--stages`, only the crates of one [`assignment`] count.
 //!
 //! The [`report`] lists each student's [`closest`] matches. Its [`page`] shows their common lines,
@@ -30,6 +31,7 @@ mod own;
 pub(crate) mod page;
 pub mod partners;
 pub mod report;
+mod solved;
 mod spans;
 pub mod tokens;
 pub mod winnow;
@@ -79,9 +81,9 @@ pub(crate) fn with_options(
     against: &[PathBuf],
     options: &corpus::Options<'_>,
 ) -> Result<Outcome> {
-    let corpus::Reading { corpus, own, remarks } =
+    let corpus::Reading { corpus, own, with_solved, remarks } =
         corpus::with_options(workspace, course, class, against, options)?;
-    let comparison = compare::Comparison::new(&corpus.works, own);
+    let comparison = compare::Comparison::new(&corpus.works, own, with_solved);
     let lists = closest::lists(&comparison);
     let mut pairs = Vec::new();
     let mut carriers = Vec::new();

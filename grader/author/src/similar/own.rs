@@ -20,11 +20,11 @@
 //! of a function, and never crosses a comment between functions. Fingerprints outside of functions
 //! have no weight anyway.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
 use std::ops::Range;
 
-use super::corpus::{Source, Work};
+use super::corpus::Work;
 use super::tokens::Token;
 use super::winnow::{Print, RUN, WINDOW};
 
@@ -62,16 +62,25 @@ pub(super) type At = (usize, usize);
 
 impl OwnCode {
     pub fn of(work: &Work) -> Self {
+        Self::without(work, &BTreeSet::new())
+    }
+
+    /// Works like [`OwnCode::of`], but takes the fingerprints with these hashes for given.
+    pub fn without(work: &Work, given: &BTreeSet<u64>) -> Self {
         let mut own = OwnCode::default();
         let mut lengths = BTreeMap::<u64, usize>::new();
         for (file, source) in work.sources.iter().enumerate() {
             let functions = Functions::of(&source.tokens);
-            for print in &source.prints {
+            let mut prints = source.prints.clone();
+            prints.retain(|print| !given.contains(&print.hash));
+            for print in &prints {
                 let longest = lengths.entry(print.hash).or_default();
                 *longest = functions.lengths[print.at].max(*longest);
             }
-            let ranges = not_given(source).flat_map(|range| functions.cut(&source.tokens, range));
-            own.parts.extend(ranges.map(|range| Part::of(file, source, range)));
+            let tokens = &source.tokens;
+            let ranges =
+                not_given(&prints, tokens.len()).flat_map(|range| functions.cut(tokens, range));
+            own.parts.extend(ranges.map(|range| Part::of(file, tokens, &prints, range)));
         }
         own.lengths = lengths.into_iter().collect();
         for (index, part) in own.parts.iter().enumerate() {
@@ -89,25 +98,24 @@ impl OwnCode {
 }
 
 impl Part {
-    fn of(file: usize, source: &Source, range: Range<usize>) -> Self {
+    fn of(file: usize, tokens: &[Token], prints: &[Print], range: Range<usize>) -> Self {
         let word = |token: &Token| {
             let mut hasher = DefaultHasher::new();
             hasher.write(token.text.as_bytes());
             Word { hash: hasher.finish(), line: token.line }
         };
         let middle = |print: &Print| print.at + RUN / 2;
-        let first = source.prints.partition_point(|print| middle(print) < range.start);
-        let inside = source.prints[first..].iter().take_while(|print| middle(print) < range.end);
+        let first = prints.partition_point(|print| middle(print) < range.start);
+        let inside = prints[first..].iter().take_while(|print| middle(print) < range.end);
         let prints = inside.map(|print| Print { at: middle(print) - range.start, ..*print });
         let prints = prints.collect();
-        Part { file, words: source.tokens[range].iter().map(word).collect(), prints }
+        Part { file, words: tokens[range].iter().map(word).collect(), prints }
     }
 }
 
-/// Returns the ranges of tokens that may lie outside of all given fingerprints.
-fn not_given(source: &Source) -> impl Iterator<Item = Range<usize>> {
-    let len = source.tokens.len();
-    source.prints.chunk_by(|one, next| next.at <= one.at + WINDOW).map(move |kept| {
+/// Returns the ranges among `len` tokens that may lie outside of all given fingerprints.
+fn not_given(prints: &[Print], len: usize) -> impl Iterator<Item = Range<usize>> {
+    prints.chunk_by(|one, next| next.at <= one.at + WINDOW).map(move |kept| {
         let first = kept[0].at;
         let last = kept[kept.len() - 1].at;
         // No given fingerprint comes before the first window of a file, or after its last one.

@@ -57,13 +57,13 @@ fn table(page: &mut String, works: &[Work], list: &List, number: usize) {
             write!(page, "<p>The first {MAX_ROWS_WITH_CODE} rows have a link to their code.</p>");
     }
     *page += "<table><tr><th colspan=2>share<th class=number>lines<th>who<th>with</tr>";
-    for (at, Row { pair, lines }) in list.rows.iter().enumerate() {
+    for (at, row @ Row { pair, lines, .. }) in list.rows.iter().enumerate() {
         let share = percent(pair.share);
         let mut who = html::text(&works[pair.left].name);
         if at < MAX_ROWS_WITH_CODE {
             who = format!("<a href=#{}>{who}</a>", anchor(number, at));
         }
-        let with = html::text(&works[pair.right].name);
+        let with = html::text(&row.with(works));
         let _ = write!(
             page,
             "<tr><td class=number>{share}<td><div class=bar><div style=width:{share}></div></div>\
@@ -73,13 +73,14 @@ fn table(page: &mut String, works: &[Work], list: &List, number: usize) {
     *page += "</table>";
 }
 
-fn code(page: &mut String, works: &[Work], Row { pair, .. }: &Row, anchor: &str) {
+fn code(page: &mut String, works: &[Work], row: &Row, anchor: &str) {
+    let pair = &row.pair;
     let (left, right) = (&works[pair.left], &works[pair.right]);
     let _ = write!(
         page,
         "<h2 id={anchor}>{} and {}: {}</h2>",
         html::text(&left.name),
-        html::text(&right.name),
+        html::text(&row.with(works)),
         percent(pair.share)
     );
     for span in pair.spans.iter().take(SPANS) {

@@ -33,7 +33,7 @@ The share is the part of a work's own code that is also in the other work. Names
 no difference. Code of the starter does not count, and code that most of the class has counts little. A high share \
 suggests that two texts have a common origin. It does not show which text came first, whether both come from a third \
 one, or whether the two students were allowed to work together. A low share proves nothing: code that was rewritten \
-thoroughly is not found. Permitted partners hide each other's next match, until the file `.partners` names them. \
+thoroughly is not found. \
 Read the lines before you speak with a student, and ask the student to explain the code (`cargo grade viva`).";
 
 /// The text of an empty list.
@@ -83,15 +83,15 @@ fn table(works: &[Work], list: &List, paint: Paint) -> String {
         return format!("       {NO_ROW}\n");
     }
     let mut cells = vec![["share", "lines", "who", "with", "longest"].map(String::from)];
-    for closest::Row { pair, lines } in list.rows.iter().take(ROWS) {
-        let (who, with) = (&works[pair.left], &works[pair.right]);
+    for row @ closest::Row { pair, lines, .. } in list.rows.iter().take(ROWS) {
+        let who = &works[pair.left];
         let longest = pair.spans.iter().max_by_key(|s| s.tokens);
         let place = longest.map_or(String::new(), |s| place(who, s.left));
         cells.push([
             percent(pair.share),
             lines.to_string(),
             who.name.clone(),
-            with.name.clone(),
+            row.with(works),
             place,
         ]);
     }

@@ -2,6 +2,7 @@
 
 use author::handout::{Scope, starter};
 use grader::model::base::BASE;
+use grader::model::checkpoint::Solved;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 
@@ -71,6 +72,9 @@ fn a_graded_stage_that_came_solved_has_no_number_until_it_is_accepted() {
 fn a_solved_stage_that_is_not_graded_needs_no_review() {
     let class = class();
     class.run(&["unpack", "../in", "../sources"]).ends(0);
+    // `similar` reads these folders, and only the record shows that this work came solved.
+    let solved = |id| Solved::in_folder(&class.path("sources").join(id), [&"kv".into()]).unwrap();
+    assert!(solved("unmarked").has("1.get") && solved("own").is_empty());
     let (code, rows) = upload(&class, &["--stages", "2"]);
     // Only the reference has a marker in stage 2.
     assert_eq!((code, rows.matches(",100.00").count()), (1, 6), "{rows}");

@@ -57,7 +57,7 @@ fn the_recipe_reports_only_the_copy_also_after_late_work() {
 
     let said = follow(&[page.similar]);
     assert!(said.contains("2 of 7: joan, jose") && !said.contains("hand in a zip"), "{said}");
-    assert_eq!(reported(), "eve and fay, hal and reference");
+    assert_eq!(reported(), "eve and fay, hal and reference (came solved)");
     class.write("two/sources/.partners", "eve\tfay\n");
 
     hand_in("joan", &solved_before(Some("2")));
@@ -68,7 +68,7 @@ fn the_recipe_reports_only_the_copy_also_after_late_work() {
 
     let said = follow(&[page.before_similar_again, page.similar]);
     assert!(said.contains("partners: eve + fay") && said.contains("1 of 6: jose"), "{said}");
-    assert_eq!(reported(), "hal and reference");
+    assert_eq!(reported(), "hal and reference (came solved)");
 }
 
 #[test]
@@ -89,6 +89,9 @@ fn the_recipe_reports_only_the_copy_if_an_assignment_begins_inside_a_crate() {
     let to_the_clone = format!("A=$PWD/$A; cd '{}'\n", clone().root.display());
 
     let said = follow(&class, &[&begin, collect, &to_the_clone, page.similar]);
-    assert_eq!(rows(&class.read("assignment-2ca,2cb/similar.html")), ["hal and reference"]);
+    assert_eq!(
+        rows(&class.read("assignment-2ca,2cb/similar.html")),
+        ["hal and reference (came solved)"]
+    );
     assert!(said.contains("2CA is left out for: ada; bo; hal"), "{said}");
 }
