@@ -10,8 +10,8 @@ use grader::cli::{App, say, success};
 use grader::grading::grade::Options;
 use grader::model::base::BASE;
 use grader::model::course::Course;
-use grader::model::tree;
 use grader::model::workspace::Workspace;
+use grader::model::{private_files, tree};
 use grader::student::list::{self, count};
 
 use super::start;
@@ -265,9 +265,8 @@ fn similar(args: Similar, app: &App) -> Result<ExitCode> {
     }
     say(&similar::report::text_of_lists(&found.corpus, &lists, app.paint()));
     if let Some(file) = args.out {
-        let file = app.here.join(file);
-        std::fs::write(&file, similar::page::render(&found.corpus, &lists, &scope))
-            .with_context(|| format!("cannot write {}", file.display()))?;
+        let page = similar::page::render(&found.corpus, &lists, &scope);
+        private_files::write(&app.here.join(file), &page)?;
     }
     if let Some(file) = args.json {
         similar::report::json(&found, &app.here.join(file))?;

@@ -8,25 +8,25 @@
 
 #[cfg(test)]
 mod sequences;
+mod unpack;
+mod viva;
 
 use std::ffi::OsString;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
-use author::handout;
-use author::similar::partners;
 use clap::{Args, Parser, Subcommand};
 use grader::grading::limits::Limits;
 use grader::grading::report::progress::Progress;
-use grader::model::base::BASE;
 use grader::model::workspace::Workspace;
-use grader::model::{given, tree};
+use grader::model::{given, private_tests, tree};
+use grader::student::list::count;
 
 use crate::exam::Exam;
 use crate::gradebook::{self, Gradebook};
-use crate::intake::{Accepted, Intake};
 use crate::record::Score;
 use crate::report::table;
 use crate::run::{self, Backend, Done, Plan, Running, Sandboxed};
@@ -185,6 +185,11 @@ enum Command {
         /// The student, as named in the report
         id: String,
     },
+    #[command(hide = true)]
+    Viva(viva::Viva),
+    /// For the image of Gradescope, whose containers have a network
+    #[command(hide = true)]
+    RemovePrivateTests { copy: PathBuf },
     #[command(name = crate::sandbox::inner::COMMAND, hide = true)]
     Inside(Inside),
     #[command(name = crate::sandbox::selftest::COMMAND, hide = true)]
@@ -232,9 +237,11 @@ fn dispatch(cli: Cli) -> Result<ExitCode> {
         Some(Command::Limited { memory_mib, cpu_seconds, parent, command }) => {
             Ok(Limits { memory_mib, cpu_seconds }.exec(parent, &command))
         }
+        Some(Command::Viva(viva)) => viva.run(cli.plain),
+        Some(Command::RemovePrivateTests { copy }) => remove_private_tests(&copy),
         Some(Command::Merge { out, shards }) => merge(&out, &shards, &say),
         Some(Command::Unpack { folder, out, roster, stages, own_raft }) => {
-            unpack(&folder, &out, roster, &stages, own_raft)
+            unpack::run(&folder, &out, roster, &stages, own_raft)
         }
         Some(Command::One { submission, why_points, how }) => {
             one(submission, why_points, how, cli.plain)
@@ -417,66 +424,27 @@ fn merge(out: &Path, shards: &[PathBuf], say: &dyn Fn(&str)) -> Result<ExitCode>
     Ok(if decided.has_strays() { ExitCode::FAILURE } else { verdict(&scores) })
 }
 
-/// Writes the sources of each entry. A refused entry gets an empty folder.
-fn unpack(
-    folder: &Path,
-    out: &Path,
-    roster: Option<PathBuf>,
-    stages: &[String],
-    own_raft: bool,
-) -> Result<ExitCode> {
-    let list = out.join(partners::FILE);
-    if folders::is_taken(&list) {
-        bail!(
-            "{} is not empty, and existing files are never overwritten\n\
-             If you have typed lines into {}, first copy that file into {}, which keeps them.\n\
-             Then name a new folder, or remove this one yourself.",
-            out.display(),
-            list.display(),
-            folder.display()
-        );
+/// Removes the private tests from a copy of the course, as `handout` does from a starter.
+fn remove_private_tests(copy: &Path) -> Result<ExitCode> {
+    let workspace = Workspace::find(copy)?;
+    let course = workspace.course()?;
+    let before = tree::read_course(&workspace.root)?;
+    let mut after = before.clone();
+    private_tests::leave_out(&mut after, &course)?;
+    for path in before.keys().filter(|path| !after.contains_key(*path)) {
+        fs::remove_file(workspace.root.join(path))
+            .with_context(|| format!("cannot remove {path}"))?;
     }
-    handout::refuse_occupied(out)?;
-    let mut book = Gradebook::default();
-    book.update(folder, &gradebook::Options { roster, ..Default::default() })?;
-    let tracks = Tracks::of(Workspace::find(&here()?)?, own_raft)?;
-    let mut sorted = tracks.sort(book.entries.iter().collect())?;
-    sorted.retain(|(_, entries)| !entries.is_empty());
-    let intakes = sorted.iter().map(|(reference, _)| tracks::intake(reference, stages));
-    let intakes = intakes.map(|intake| intake.map(Intake::without_points));
-    let intakes = intakes.collect::<Result<Vec<_>>>()?;
-    let mut code = ExitCode::SUCCESS;
-    for (intake, entry) in intakes
-        .iter()
-        .zip(&sorted)
-        .flat_map(|(intake, (_, entries))| entries.iter().map(move |entry| (intake, entry)))
-    {
-        let (sources, flags) = match intake.read(entry) {
-            Ok(Accepted { mut sources, flags, solved, is_merged, .. }) => {
-                // `similar` warns of work without a record.
-                if is_merged {
-                    sources.insert(BASE.into(), intake.short_record(&solved).json().into());
-                }
-                (sources, flags)
-            }
-            Err(why) => (tree::Files::new(), vec![why]),
-        };
-        tree::sync(&out.join(&entry.id), &sources)?;
-        for flag in flags.iter().chain(&entry.flags) {
-            say(&format!("review: {}: {flag}\n", entry.id));
-            code = ExitCode::FAILURE;
-        }
-    }
-    let mut partners = book.partners()?;
-    // The folder may have been unpacked with a roster before, or have a typed list.
-    for group in partners::read(folder)? {
-        if !partners.contains(&group) {
-            partners.push(group);
-        }
-    }
-    partners.iter().for_each(|group| say(&format!("partners: {}\n", group.join(" + "))));
-    partners::write(out, &partners)?;
-    Ok(code)
+    after.retain(|path, content| before[path] != *content);
+    tree::write(&workspace.root, &after)?;
+    let tests = course.stages.iter().flat_map(|stage| &stage.tests);
+    let removed =
+        count(tests.filter(|test| private_tests::is_private(&test.name)).count(), "private test");
+    say(&format!(
+        "Removed {removed} from {}. Points here come from the public tests only.\n",
+        copy.display()
+    ));
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Grades one submission. Its record is deleted afterwards.

@@ -3,9 +3,12 @@
 //! A report folder may hold other files, such as the secret or notes. But the reports have common
 //! names, so a file with such a name is replaced only in a folder that already is a report. Scratch
 //! files are removed all the time, so they get a folder of their own inside the one for `--work`.
+//!
+//! A new folder for grades, sources or keys is closed to other users, and git ignores it. An existing
+//! one keeps its mode, because its owner may share it on purpose. New files in it are still private.
 
-use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::fs::{self, DirBuilder};
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
@@ -33,6 +36,8 @@ const REPORTS: [&str; 11] = [
 /// The entries that only some runs write.
 const OPTIONAL_REPORTS: [&str; 3] = ["oral.csv", "roster.csv", "roster.xls"];
 
+const GITIGNORE: &str = ".gitignore";
+
 /// Returns true if the name is taken, even by a link that leads nowhere.
 pub(crate) fn is_taken(path: &Path) -> bool {
     path.symlink_metadata().is_ok()
@@ -58,16 +63,50 @@ pub(crate) fn check_report(out: &Path, book: &Gradebook) -> Result<()> {
     }
 }
 
-/// Closes a report folder to other users, unless they may need another file in it.
+/// Returns a builder of folders that only their owner can enter.
+pub(crate) fn private() -> DirBuilder {
+    let mut builder = DirBuilder::new();
+    builder.mode(0o700);
+    builder
+}
+
+/// Creates a private folder unless it exists, and keeps its content out of git. If the folder
+/// already has files, only the entries with these `names` are ignored.
+pub(crate) fn make_private(folder: &Path, names: &[&str]) -> Result<()> {
+    let failed = || format!("{} cannot be made", folder.display());
+    // The folders above it reveal nothing, and the sandbox's user may have to pass through them.
+    fs::create_dir_all(folder.parent().unwrap_or(folder)).with_context(failed)?;
+    private().recursive(true).create(folder).with_context(failed)?;
+    let list = folder.join(GITIGNORE);
+    if is_taken(&list) {
+        return Ok(());
+    }
+    if fs::read_dir(folder).with_context(failed)?.next().is_none() {
+        return record::write(&list, "*\n");
+    }
+    let lines = names.iter().chain([&GITIGNORE]).map(|name| format!("/{name}\n"));
+    record::write(&list, String::from_iter(lines))
+}
+
+/// Prepares a folder for the reports.
+pub(crate) fn make_report(out: &Path) -> Result<()> {
+    make_private(out, &[&REPORTS[..], &OPTIONAL_REPORTS].concat())
+}
+
+/// Closes an existing report folder to other users, unless they may need another file in it.
 pub(crate) fn close_report(out: &Path) -> Result<()> {
     let failed = || format!("{} cannot be made private", out.display());
-    fs::create_dir_all(out).with_context(failed)?;
-    if out.metadata().with_context(failed)?.permissions().mode() & 0o077 == 0 {
+    if !out.exists() || out.metadata().with_context(failed)?.permissions().mode() & 0o077 == 0 {
         return Ok(());
     }
     for entry in fs::read_dir(out).with_context(failed)? {
         let name = entry.with_context(failed)?.file_name();
-        if !REPORTS.iter().chain(&OPTIONAL_REPORTS).any(|report| name == *report) {
+        if !REPORTS
+            .iter()
+            .chain(&OPTIONAL_REPORTS)
+            .chain([&GITIGNORE])
+            .any(|report| name == *report)
+        {
             bail!(
                 "submissions could read the report in {}, and that folder also has {name:?}, which others may need; set the folder to mode 700 yourself, or name a new one with --out",
                 out.display()

@@ -9,7 +9,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use grader::grading::verdict::{Outcome, Status};
+use grader::model::private_files;
 use serde::{Deserialize, Serialize};
+
+use crate::folders;
 
 /// The version of the format.
 pub const FORMAT: u32 = 1;
@@ -199,21 +202,22 @@ pub fn json(value: &impl Serialize) -> String {
     serde_json::to_string_pretty(value).unwrap_or_default() + "\n"
 }
 
-/// Writes a file atomically: it exists completely or not at all. It keeps its permissions.
+/// Writes a file atomically: it exists completely or not at all. It keeps its permissions. A new
+/// file or folder is private.
 ///
 /// # Errors
 /// The file cannot be written. The error contains its path.
 pub fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<()> {
     let failed = || format!("{} cannot be written", path.display());
     if let Some(parent) = path.parent() {
-        std::fs::create_dir_all(parent).with_context(failed)?;
+        folders::private().recursive(true).create(parent).with_context(failed)?;
     }
     // No user has a file with this name. The next run reuses it, if this one is interrupted.
     let mut name = std::ffi::OsString::from(".tinykv-");
     name.push(path.file_name().unwrap_or_default());
     let new = path.with_file_name(name);
     let _ = fs::remove_file(&new);
-    let mut file = fs::File::create_new(&new).with_context(failed)?;
+    let mut file = private_files::options().create_new(true).open(&new).with_context(failed)?;
     if let Ok(old) = path.metadata() {
         // Some file systems have no permissions.
         let _ = file.set_permissions(old.permissions());

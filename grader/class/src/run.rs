@@ -14,9 +14,10 @@ mod backend;
 mod checks;
 mod recorded;
 mod track;
+pub(crate) mod workshop;
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -125,10 +126,7 @@ pub(crate) fn run_entries(
 ) -> Result<Done> {
     let Running { plan, book, say, .. } = running;
     let mine = choose(book, plan)?;
-    folders::make_scratch(&plan.place)?;
-    let _lock = File::create(plan.place.join("lock"))
-        .and_then(|file| file.lock().map(|()| file))
-        .context("the workshop cannot be locked")?;
+    let _lock = workshop::lock(plan)?;
     running.entries = mine.len();
     // The reports of a partial run also have the earlier records of the other entries.
     let is_mine = |entry: &&Entry| mine.iter().any(|own| own.id == entry.id);
@@ -266,6 +264,7 @@ pub fn merge(out: &Path, shards: &[PathBuf]) -> Result<Vec<Score>> {
             );
         }
     }
+    folders::make_report(out)?;
     for (id, (shard, text)) in records {
         let to = score_file(out, &id);
         record::write(&to, text)?;
@@ -288,12 +287,4 @@ fn choose<'a>(book: &'a Gradebook, plan: &Plan) -> Result<Vec<&'a Entry>> {
     }
     let is_mine = |entry: &&Entry| book.turn(&entry.id) % parts as u64 == part as u64 - 1;
     Ok(book.entries.iter().filter(is_mine).collect())
-}
-
-/// Creates a folder if necessary, and sets its permissions.
-fn set_mode(folder: &Path, mode: u32) -> Result<()> {
-    use std::os::unix::fs::PermissionsExt;
-    fs::create_dir_all(folder)
-        .and_then(|()| fs::set_permissions(folder, fs::Permissions::from_mode(mode)))
-        .with_context(|| format!("{} cannot be made", folder.display()))
 }

@@ -17,3 +17,8 @@ pub(crate) fn tame(text: &str) -> String {
 pub(crate) fn printable(text: &str) -> String {
     text.replace(char::is_control, "\u{fffd}")
 }
+
+/// Works like [`printable`], but keeps the lines and their indentation.
+pub(crate) fn printable_lines(text: &str) -> String {
+    text.lines().map(|line| printable(&line.replace('\t', "    ")) + "\n").collect()
+}

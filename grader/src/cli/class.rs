@@ -7,10 +7,11 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 
 use super::App;
+use super::author::Viva;
 
 /// For instructors: grade many submissions in a sandbox
 #[derive(Debug, Args)]
@@ -44,6 +45,20 @@ impl Class {
         self.arguments.insert(0, "--exam".into());
         self.run(app)
     }
+}
+
+/// Runs `cargo grade viva` in the sandbox of the class program.
+pub(super) fn viva(app: &App, viva: Viva, checkpoints: &[String]) -> Result<ExitCode> {
+    ensure!(
+        cfg!(target_os = "linux") && is_here(app),
+        "viva runs the submission's code, and its sandbox needs Linux and a clone of the whole \
+         course\nIf the code is your own, or you trust it, add --no-sandbox."
+    );
+    let mut arguments: Vec<OsString> = vec!["viva".into(), app.here.join(viva.submission).into()];
+    arguments.push(format!("--seed={}", viva.seed).into());
+    arguments.extend(viva.stages.iter().map(|stage| format!("--stages={stage}").into()));
+    arguments.extend(checkpoints.iter().map(|stage| format!("--checkpoint={stage}").into()));
+    Class { arguments }.run(app)
 }
 
 /// Returns true if the workspace has the class program. A starter does not.

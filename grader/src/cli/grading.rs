@@ -54,6 +54,9 @@ pub struct Grade {
     /// Also grade each stage of the submission on the reference's earlier projects, in a sandbox
     #[arg(long, requires = "submission", conflicts_with_all = ["test", "seed", "json"])]
     isolate: bool,
+    /// Run the submission's code without a sandbox, with your own rights
+    #[arg(long, requires = "submission", conflicts_with = "isolate")]
+    no_sandbox: bool,
     /// Grade again whenever a source file changes
     #[arg(long)]
     watch: bool,
@@ -76,6 +79,12 @@ impl Grade {
         if self.isolate {
             return class::hand_over(app, &self.isolated());
         }
+        ensure!(
+            self.submission.is_none() || self.no_sandbox,
+            "--submission runs that folder's code, which could do anything that you can\nAdd \
+             --isolate for a sandbox, on Linux. If the code is your own, or you trust it, add \
+             --no-sandbox."
+        );
         let ours = match &self.submission {
             Some(folder) => app.workspace_for(folder)?,
             None => app.workspace.clone(),

@@ -112,6 +112,9 @@ enum Command {
         /// Do not ask about solutions that came with this checkpoint; repeatable
         #[arg(long = "checkpoint", value_name = "STAGE")]
         checkpoints: Vec<String>,
+        /// Run the submission's code without a sandbox, with your own rights
+        #[arg(long)]
+        no_sandbox: bool,
     },
     Check(author::Check),
     /// For authors: make a starter, the workspace that students get
@@ -278,7 +281,10 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
         Some(Command::Similar { options, stages, checkpoints }) => {
             run_tool(Tool::Similar(options), &App { checkpoints, stages, ..app })
         }
-        Some(Command::Viva { options, checkpoints }) => {
+        Some(Command::Viva { options, checkpoints, no_sandbox: false }) => {
+            class::viva(&app, options, &checkpoints)
+        }
+        Some(Command::Viva { options, checkpoints, no_sandbox: true }) => {
             run_tool(Tool::Viva(options), &App { checkpoints, ..app })
         }
         Some(Command::Check(check)) => run_tool(Tool::Check(check), &app),

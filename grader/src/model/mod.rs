@@ -34,6 +34,7 @@ pub mod language;
 pub mod manifest;
 pub mod markers;
 pub(crate) mod outline;
+pub mod private_files;
 pub mod private_tests;
 pub mod releases;
 pub mod steps;

@@ -97,17 +97,17 @@ fn no_command_calls_solved_code_the_students() {
     mine.grade(&["bughunt", "--to", "../hunt"]).ends(0).says("one bug, in stage 1");
     mine.grade(&["reset", "--all"]).ends(0).says("you have written no hole of 2.");
 
-    let graded = clone.grade(&["1", "--judge", "--submission", "../mine"]);
+    let graded = clone.grade(&["1", "--judge", "--no-sandbox", "--submission", "../mine"]);
     graded.says("note: stage 1 came solved, so that code is the course's");
     for stages in [&[][..], &["1"]] {
-        let asked = clone.grade(&[&["viva", "../mine"], stages].concat());
+        let asked = clone.grade(&[&["viva", "--no-sandbox", "../mine"], stages].concat());
         asked.ends(2).complains("no hole").complains("stage 1 came solved");
     }
     write_stage_2(&mine);
-    clone.grade(&["viva", "../mine"]).omits("Store::get");
-    clone.grade(&["viva", "../typo"]).ends(2).complains("there is no folder");
+    clone.grade(&["viva", "--no-sandbox", "../mine"]).omits("Store::get");
+    clone.grade(&["viva", "--no-sandbox", "../typo"]).ends(2).complains("there is no folder");
     // The reference is not a checkpoint.
-    clone.grade(&["viva", ".", "1"]).ends(0).says("Store::get");
+    clone.grade(&["viva", "--no-sandbox", ".", "1"]).ends(0).says("Store::get");
     clone.grade(&[]).says("10.0/10").omits("came solved");
 }
 

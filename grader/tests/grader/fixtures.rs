@@ -203,7 +203,8 @@ fn grade(ours: &Course, files: &Files, more: &[&str]) -> Ran {
     tree::sync(&folder, files).unwrap();
     // Run only stage 1, so that the other crates need not be built. An attack on the judge works
     // there as well as anywhere.
-    let mut arguments = vec!["1", "--judge", "--submission", folder.to_str().unwrap()];
+    let mut arguments =
+        vec!["1", "--judge", "--no-sandbox", "--submission", folder.to_str().unwrap()];
     arguments.extend(more);
     ours.grade(&arguments)
 }
@@ -214,10 +215,10 @@ fn a_folder_that_is_not_a_submission_is_refused() {
     let ours = Course { root: root.to_owned() };
     let folder = scratch().join("no-submission");
     std::fs::create_dir_all(&folder).unwrap();
-    ours.grade(&["--judge", "--submission", folder.to_str().unwrap()])
+    ours.grade(&["--judge", "--no-sandbox", "--submission", folder.to_str().unwrap()])
         .ends(2)
         .complains("is not a submission");
-    ours.grade(&["--judge", "--submission", "/no/such/folder"])
+    ours.grade(&["--judge", "--no-sandbox", "--submission", "/no/such/folder"])
         .ends(2)
         .complains("there is no folder /no/such/folder");
 }

@@ -34,7 +34,7 @@ fn changed_course_files_are_named_in_the_first_lines() {
 fn a_missing_file_comes_from_the_starter_and_not_from_the_reference() {
     let course = Course::toy("given-missing");
     course.write("theirs/kv/src/mine.rs", "");
-    course.grade(&["1", "--judge", "--submission", "theirs"]).ends(1).says("1.put");
+    course.grade(&["1", "--judge", "--no-sandbox", "--submission", "theirs"]).ends(1).says("1.put");
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn a_missing_crate_comes_from_the_starter_if_its_stage_is_graded() {
     crate::waiting::split_off_stage_2(&course);
     course.write("theirs/scans/src/lib.rs", "");
     let grade = |options: &[&str]| {
-        course.grade(&[options, &["--judge", "--submission", "theirs"]].concat())
+        course.grade(&[options, &["--judge", "--no-sandbox", "--submission", "theirs"]].concat())
     };
     for options in [&[][..], &["1"]] {
         grade(options).ends(1).says("kv is the starter's version").says("1 A map 0/3 0.0/6");
@@ -51,6 +51,17 @@ fn a_missing_crate_comes_from_the_starter_if_its_stage_is_graded() {
     for options in [&["2"][..], &["--test", "stage2"]] {
         grade(options).says("kv is the course's version");
     }
+}
+
+#[test]
+fn another_persons_code_runs_without_a_sandbox_only_on_request() {
+    let course = Course::toy("given-consent");
+    course.write("theirs/kv/src/lib.rs", &course.read("kv/src/lib.rs"));
+    // The toy course has no sandbox, like a clone on another system than Linux.
+    for command in [&["--judge", "--submission", "theirs"][..], &["viva", "theirs"]] {
+        course.grade(command).ends(2).complains("add --no-sandbox");
+    }
+    assert!(!course.root.join("target").exists(), "something was built");
 }
 
 #[test]
@@ -74,7 +85,7 @@ fn a_comment_in_a_given_file_causes_no_note() {
         for file in ["kv/src/hole.rs", "kv/src/lib.rs"] {
             course.write(&format!("theirs/{file}"), &course.read(file));
         }
-        let submission = ["1", "--judge", "--submission", "theirs"];
+        let submission = ["1", "--judge", "--no-sandbox", "--submission", "theirs"];
         for command in [&["pack"][..], &["1"], &submission] {
             let out = course.grade(command).out;
             assert_eq!(out.contains("a given file was changed"), is_change, "{command:?}: {out}");

@@ -41,7 +41,7 @@ fn a_submitted_folder_is_graded_with_its_included_files() {
     let lib = course.read("kv/src/lib.rs") + "const _: &str = include_str!(\"notes.md\");\n";
     course.write("theirs/kv/src/lib.rs", &lib);
     course.write("theirs/kv/src/notes.md", "Mine.");
-    course.grade(&["--judge", "--submission", "theirs"]).ends(0);
+    course.grade(&["--judge", "--no-sandbox", "--submission", "theirs"]).ends(0);
 }
 
 #[test]

@@ -45,6 +45,11 @@ fn a_renamed_copy_is_found_and_common_code_is_ignored() {
     let page = course.read("page.html");
     assert!(page.contains("ada and bob") && page.contains("let mut total"), "{page}");
     assert!(course.read("out.json").contains(r#""with": "bob""#));
+    #[cfg(unix)]
+    for file in ["page.html", "out.json"] {
+        use std::os::unix::fs::MetadataExt;
+        assert_eq!(course.root.join(file).metadata().unwrap().mode() & 0o777, 0o600, "{file}");
+    }
 }
 
 #[test]
@@ -182,7 +187,7 @@ fn a_viva_asks_about_submitted_code_and_runs_it_for_the_answers() {
     );
     course.write(&format!("ada/{LIB}"), &own);
     course
-        .grade(&["viva", "ada", "--checkpoint", "2"])
+        .grade(&["viva", "--no-sandbox", "ada", "--checkpoint", "2"])
         .ends(0)
         .says("Questions for ada")
         .says("checks `stored_under_this_key.is_some()`")
@@ -198,14 +203,21 @@ fn a_viva_asks_about_submitted_code_and_runs_it_for_the_answers() {
         "grader/zoo/1-02-y.patch",
         &first.replace("1-01", "1-02").replace("forgets", "loses"),
     );
-    course.grade(&["viva", "ada", "1"]).ends(0).says("bug 1-01 of").says("bug 1-02 of");
+    course
+        .grade(&["viva", "--no-sandbox", "ada", "1"])
+        .ends(0)
+        .says("bug 1-01 of")
+        .says("bug 1-02 of");
     // The tests fail with and without the negation, so they say nothing about it.
     course.write(
         &format!("bo/{LIB}"),
         &own.replace("{ stored_under_this_key.cloned() }", "{ None }"),
     );
-    course.grade(&["viva", "bo", "1"]).ends(0).says("no passing test began to fail");
-    course.grade(&["viva", "docs"]).ends(2).complains("is not a submission");
+    course
+        .grade(&["viva", "--no-sandbox", "bo", "1"])
+        .ends(0)
+        .says("no passing test began to fail");
+    course.grade(&["viva", "--no-sandbox", "docs"]).ends(2).complains("is not a submission");
 }
 
 #[test]
@@ -248,7 +260,7 @@ fn a_checkpoint_is_left_out_only_for_the_students_who_took_it() {
     assert_eq!(ran.out.matches("ada").count(), 1, "{}", ran.out);
     course.grade(&["similar", "class", "--checkpoint", "9"]).ends(2);
     course
-        .grade(&["viva", "class/ada", "--checkpoint", "2"])
+        .grade(&["viva", "--no-sandbox", "class/ada", "--checkpoint", "2"])
         .ends(2)
         .complains("apart from the checkpoint's");
 }
@@ -294,7 +306,10 @@ fn an_empty_folder_does_not_put_a_viva_on_the_track() {
         course.write(&format!("ada/{path}"), std::str::from_utf8(solved).unwrap());
     }
     std::fs::create_dir_all(course.root.join("ada/project2-raftkv/own-raft/src")).unwrap();
-    course.grade(&["viva", "ada", "2ab"]).ends(2).complains("stage 2AB came solved");
+    course
+        .grade(&["viva", "--no-sandbox", "ada", "2ab"])
+        .ends(2)
+        .complains("stage 2AB came solved");
 }
 
 #[test]

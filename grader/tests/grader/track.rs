@@ -208,7 +208,10 @@ fn the_option_for_the_track_wins_over_the_sources_but_not_over_a_record() {
     course.write(&format!("ada/{NODE}"), "unfinished\n");
     // The unknown test ends the command after the copy, and before the first build.
     let grade = |options: &[&str]| {
-        course.grade(&[&["--judge", "--submission", "ada", "--test", "no_such"], options].concat())
+        course.grade(
+            &[&["--judge", "--no-sandbox", "--submission", "ada", "--test", "no_such"], options]
+                .concat(),
+        )
     };
     grade(&["--own-raft"]).ends(2).omits(IGNORED).omits("no project2-raftkv/own-raft/src");
     let on_track = track::reference(&Workspace::find(&course.root).unwrap()).unwrap();

@@ -12,6 +12,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use grader::model::private_files;
 
 use super::corpus::Member;
 
@@ -109,5 +110,5 @@ pub fn write(class: &Path, groups: &[Vec<String>]) -> Result<()> {
     }
     let path = class.join(FILE);
     let text: String = groups.iter().map(|group| group.join("\t") + "\n").collect();
-    fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))
+    private_files::write(&path, &text)
 }

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use grader::grading::report::explain::wrap;
 use grader::grading::report::paint::Paint;
+use grader::model::private_files;
 use grader::student::list::count;
 use serde::Serialize;
 
@@ -198,7 +199,7 @@ pub fn json(found: &Similar, file: &Path) -> Result<()> {
         })).collect::<Vec<_>>(),
     }))
     .unwrap_or_default();
-    std::fs::write(file, text + "\n").with_context(|| format!("cannot write {}", file.display()))
+    private_files::write(file, &(text + "\n"))
 }
 
 /// Renders the page: the lists of [`text`] with all rows, followed by common lines side by side.

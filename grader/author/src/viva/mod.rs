@@ -21,8 +21,8 @@
 //! No question is about a hole that [came solved](grader::model::checkpoint).
 //!
 //! A seed selects the questions. So two students can get different ones, and an examiner can print
-//! the same sheet again. The caller's [`Build`] decides where the code runs: `viva` uses no sandbox,
-//! and `class` uses its own.
+//! the same sheet again. The caller's [`Build`] decides where the code runs: in the sandbox of
+//! `class`, which `viva` uses too, or on this machine with `viva --no-sandbox`.
 
 mod broken;
 mod next;
@@ -143,17 +143,50 @@ pub(crate) fn with_checkpoints(
         }
     }
     let given = Solved::in_folder(folder, folders.values())?;
-    let mut own = own(workspace, (&sources, &given), course, &stages)?;
     // The copy has the course's solutions for the projects that the submission lacks.
-    own.retain(|own| folder.join(&own.file).is_file());
-    for checkpoint in checkpoints {
-        let solved = handed::solved(course, checkpoint)?;
-        own.retain(|own| {
-            solved.iter().all(|s| s.id != own.stage.id) || !own.is_as_in(workspace, &sources)
-        });
-    }
-    if own.is_empty() {
-        let given = given.among(stages);
+    let mut theirs = sources.clone();
+    theirs.retain(|file, _| folder.join(file).is_file());
+    let written =
+        Written::find((workspace, course, &stages), (&theirs, &given), checkpoints, folder)?;
+    let build = |stage: &Stage, sources: &Files| {
+        tree::write(&copy.root, sources)?;
+        let built = cargo_build::build(&copy, &wanted(&[stage], false), false, progress)?;
+        Ok(Programs::of(stage, &copy.root.join(&folders[&stage.package]), &built, false).ok())
+    };
+    Ok(written.ask(&sources, (&build, &runner(course, options)?), seed, progress))
+}
+
+/// The functions of a submission that questions may be about. There is at least one.
+#[derive(Debug)]
+pub struct Written<'a> {
+    workspace: &'a Workspace,
+    given: &'a Solved,
+    own: Vec<Own<'a>>,
+}
+
+impl<'a> Written<'a> {
+    /// Finds the written holes of `stages`, apart from those that came solved, or that are still as
+    /// one of the `checkpoints` has them. `folder` is the submission's name in messages.
+    ///
+    /// # Errors
+    /// There is no such hole, or the workspace is not a reference.
+    pub fn find(
+        (workspace, course, stages): (&'a Workspace, &'a Course, &[&'a Stage]),
+        (sources, given): (&Files, &'a Solved),
+        checkpoints: &[String],
+        folder: &Path,
+    ) -> Result<Self> {
+        let mut own = own(workspace, (sources, given), course, stages)?;
+        for checkpoint in checkpoints {
+            let solved = handed::solved(course, checkpoint)?;
+            own.retain(|own| {
+                solved.iter().all(|s| s.id != own.stage.id) || !own.is_as_in(workspace, sources)
+            });
+        }
+        if !own.is_empty() {
+            return Ok(Written { workspace, given, own });
+        }
+        let given = given.among(stages.iter().copied());
         let has_checkpoint = !checkpoints.is_empty() || !given.is_empty();
         let mut why = format!(
             "no hole of these stages is written in {}{}, so there are no questions",
@@ -166,15 +199,26 @@ pub(crate) fn with_checkpoints(
                 name_stages(&given)
             );
         }
-        bail!(why);
+        bail!(why)
     }
-    let build = |stage: &Stage, sources: &Files| {
-        tree::write(&copy.root, sources)?;
-        let built = cargo_build::build(&copy, &wanted(&[stage], false), false, progress)?;
-        Ok(Programs::of(stage, &copy.root.join(&folders[&stage.package]), &built, false).ok())
-    };
-    let (sources, build, runner) = (&sources, &build, &runner(course, options)?);
-    Ok(Exam { workspace, sources, own, given: &given, build, runner, progress, seed }.ask())
+
+    /// Returns true if a question may need the programs of this stage.
+    pub fn is_in(&self, stage: &Stage) -> bool {
+        self.own.iter().any(|own| own.stage.id == stage.id)
+    }
+
+    /// Returns the questions about the complete `sources`, and the reasons for those that cannot be
+    /// made.
+    pub fn ask(
+        self,
+        sources: &Files,
+        (build, runner): (Build<'_>, &Runner),
+        seed: u64,
+        progress: &Progress,
+    ) -> (Vec<Question>, Vec<String>) {
+        let Written { workspace, given, own } = self;
+        Exam { workspace, sources, own, given, build, runner, progress, seed }.ask()
+    }
 }
 
 /// Returns the sheet about the holes of `stages` in these sources, as plain text without a title.

@@ -16,6 +16,9 @@ tar -xzf /autograder/source/course.tar.gz -C /opt/course
 chmod 700 /opt/course /autograder/source
 cd /opt/course
 cargo fetch --locked
+# Submissions have a network here, so they could send out the inputs of private tests. This removes
+# those tests from the image's copy of the course, and says so.
+cargo grade class remove-private-tests /opt/course
 # Grades a starter with the options of run_autograder. This builds what all submissions need: the
 # judges, the reference's crates, and the reference's own score as a control. Otherwise each
 # submission would build them first, which takes many minutes.

@@ -4,17 +4,17 @@
 //! that is moved or renamed keeps both, and with them its sheets.
 
 use std::collections::BTreeMap;
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::io::Read;
-use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
 use unicode_normalization::UnicodeNormalization;
 
+use super::POINTS;
 use super::order::Student;
 use super::printed::{KEYS, RECORD, SHEETS};
-use crate::folders::is_taken;
+use crate::folders::{is_taken, make_private};
 use crate::roster::Roster;
 use crate::text::printable;
 use crate::{record, seeds};
@@ -101,8 +101,7 @@ fn create(folder: &Path, path: &Path) -> Result<()> {
             path.display()
         );
     }
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(folder);
-    made.with_context(|| format!("{} cannot be made", folder.display()))?;
+    make_private(folder, &[FILE, SHEETS, KEYS, RECORD, POINTS])?;
 
     let mut bytes = [0; 32];
     File::open("/dev/urandom")?.read_exact(&mut bytes)?;

@@ -47,7 +47,7 @@ use clap::Args;
 use grader::model::course::Stage;
 use serde::{Deserialize, Serialize};
 
-use crate::folders::is_taken;
+use crate::folders::{is_taken, make_report};
 use crate::inbox::{self, Entry, Submission};
 use crate::record::{self, Score};
 use crate::regrade;
@@ -93,7 +93,7 @@ pub(crate) struct Options {
     /// Points that you add by hand, such as for a report: a table with the same columns; repeatable
     #[arg(long = "add", value_name = "FILE")]
     pub additions: Vec<PathBuf>,
-    /// Show or withhold private tests and hidden seeds (default: the saved choice, or full)
+    /// Show or withhold private tests and hidden seeds (default: the saved choice, or partial)
     #[arg(long, value_enum)]
     pub feedback: Option<Feedback>,
 }
@@ -244,8 +244,9 @@ impl Gradebook {
 
     /// Saves the decisions in a report folder.
     pub fn save(&self, out: &Path) -> Result<()> {
-        let folder = fs::create_dir_all(out).and_then(|()| out.canonicalize());
-        let folder = folder.with_context(|| format!("{} cannot be written", out.display()))?;
+        make_report(out)?;
+        let folder =
+            out.canonicalize().with_context(|| format!("{} cannot be written", out.display()))?;
         let mut book = self.clone();
         book.input_files().for_each(|file| file.leave(&folder));
         record::write(&out.join(FILE), record::json(&book))

@@ -238,8 +238,8 @@ impl Plan<'_> {
 
     fn for_students(&self, score: &Score) -> Score {
         match self.book.rules.feedback {
-            Some(super::Feedback::Partial) => report::withheld::of(score),
-            _ => score.clone(),
+            Some(super::Feedback::Full) => score.clone(),
+            Some(super::Feedback::Partial) | None => report::withheld::of(score),
         }
     }
 

@@ -2,24 +2,21 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use grader::grading::report::progress::Progress;
 use grader::grading::verdict::{Outcome, Status};
 use grader::model::workspace::Workspace;
-use grader::model::{private_tests, track, tree};
 
-use super::{Plan, checks, set_mode};
-use crate::builder::Workshop;
+use super::{Plan, checks, workshop};
 use crate::gradebook::Gradebook;
 use crate::inbox::Entry;
 use crate::intake::{Accepted, Intake};
-use crate::record::{self, Conditions, GradingResult, Score, Times, Verdict, score_file};
-use crate::sandbox::{Kind, Sandbox};
+use crate::record::{self, GradingResult, Score, Times, Verdict, score_file};
+use crate::sandbox::Kind;
 use crate::submission::Grading;
-use crate::{folders, regrade, seeds, sum, tracks};
+use crate::{folders, regrade, sum};
 
 /// The flag of a score that the run's time limit has cut short.
 const OUT_OF_TIME: &str =
@@ -71,25 +68,10 @@ impl<'a> Running<'a> {
         entries: &[&Entry],
     ) -> Result<Score> {
         let Running { book, progress, say, .. } = *self;
-        let (is_on_track, has_work) = (track::is_on(&workspace), !entries.is_empty());
-        let mut plan = self.plan.clone();
-        // Cargo reports its programs under their real paths, without links or `..`.
-        plan.place = plan.place.canonicalize().context("the scratch folder cannot be opened")?;
-        if is_on_track {
-            say("the track \"Raft from a blank file\":\n");
-            plan.place.push("own-raft");
-        }
+        let has_work = !entries.is_empty();
+        let (mut workshop, plan) = workshop::open(workspace, self.plan, &book.table_paths, say)?;
         let plan = &plan;
-        set_mode(&plan.place, 0o711)?;
-        let helper = own_copy(&plan.place)?;
-        let sandbox = Sandbox::find(plan.sandbox, plan.uid, helper)?;
-        checks::claim_user(&sandbox, &self.plan.place)?;
-        let mut workshop =
-            Workshop::new(workspace, sandbox, plan.place.clone(), plan.shown.clone())?;
-        workshop.clean()?;
-        checks::hide_control(plan)?;
-        checks::try_walls(&workshop, plan, &book.table_paths, say)?;
-        let private = hash_of_private_tests(&workshop.workspace)?;
+        let private = workshop::hash_of_private_tests(&workshop.workspace)?;
         let confidential = !plan.hidden.is_empty()
             || !private.is_empty()
             || book.is_confidential()
@@ -104,36 +86,9 @@ impl<'a> Running<'a> {
         let course = workshop.course.clone();
         let stages = course.select(&plan.stages)?;
         if has_work {
-            // The judges contain the private tests.
-            set_mode(&plan.place.join("judges"), 0o700)?;
-            workshop.make_judges(&stages, progress)?;
+            workshop::make_judges(&mut workshop, plan, &stages, progress)?;
         }
-        let conditions = Conditions {
-            course: course.version.clone() + if is_on_track { tracks::MARK } else { "" },
-            rules: private + &workshop.rules(),
-            rustc: workshop.rustc.clone(),
-            sandbox: workshop.sandbox.kind.word().to_owned()
-                + if plan.open_network { ", open network" } else { "" },
-            stages: stages.iter().map(|s| s.id.clone()).collect(),
-            hidden_seeds: plan.hidden.clone(),
-        };
-        let options = grader::grading::grade::Options {
-            judge: true,
-            jobs: plan.jobs,
-            backstop: plan.backstop,
-            ..Default::default()
-        };
-        let mut runner = grader::grading::grade::runner(&course, &options)?;
-        // If a submission hangs in many tests, the others are skipped after a few of them.
-        runner.give_up = true;
-        let mut grading = Grading {
-            workshop: &workshop,
-            stages,
-            runner,
-            conditions,
-            tripwires: BTreeMap::new(),
-            progress,
-        };
+        let mut grading = workshop::grading(&workshop, plan, stages, progress)?;
         let blank = grading.blank("", GradingResult::Graded);
         if has_work {
             say("building the dependencies of the submissions\n");
@@ -290,28 +245,4 @@ fn leave_undecided(grading: &Grading<'_>, score: &mut Score) {
     }
     score.flags.push(OUT_OF_TIME.into());
     sum::settle(score);
-}
-
-/// Returns an empty string if there are none. The workshop's hash covers only the starter's tests.
-fn hash_of_private_tests(reference: &Workspace) -> Result<String> {
-    let mut files = tree::read_course(&reference.root)?;
-    files.retain(|path, _| private_tests::is_source(path));
-    Ok(if files.is_empty() {
-        String::new()
-    } else {
-        seeds::hash(files.values().map(Vec::as_slice))
-    })
-}
-
-/// Copies this program to a path that is visible in the sandbox and does not change while a class
-/// is graded.
-fn own_copy(place: &Path) -> Result<PathBuf> {
-    use std::os::unix::fs::PermissionsExt;
-    let me = grader::grading::limits::helper()?;
-    let helper = place.join("helper");
-    let _ = fs::remove_file(&helper);
-    fs::copy(&me, &helper).context("the grader cannot copy its own program")?;
-    fs::set_permissions(&helper, fs::Permissions::from_mode(0o755))
-        .context("the helper cannot be made executable for all users")?;
-    Ok(helper)
 }

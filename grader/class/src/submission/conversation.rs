@@ -8,6 +8,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use author::viva;
+use grader::grading::grade::Programs;
 use grader::model::course::Stage;
 use grader::model::tree::Files;
 
@@ -16,7 +17,7 @@ use crate::builder::Base;
 use crate::intake::Accepted;
 use crate::record::{self, GradingResult};
 use crate::seeds;
-use crate::text::printable;
+use crate::text::printable_lines;
 
 impl Grading<'_> {
     /// Writes a student's sheet, unless the report has the one for these sources and this secret.
@@ -38,19 +39,7 @@ impl Grading<'_> {
         if fs::read_to_string(&path).is_ok_and(|old| old.starts_with(&title)) {
             return Ok(false);
         }
-        let build = |stage: &Stage, files: &Files| {
-            let (sources, mut unused) =
-                (self.workshop.sort(files).0, self.blank(id, GradingResult::Graded));
-            for base in [Base::Ours, Base::Own] {
-                if let Ok(ready) = self.attempt(base, &stage.package, &sources, &mut unused)? {
-                    return Ok(Some(self.programs(stage, &ready.subject)));
-                }
-                if self.workshop.below(&stage.package).is_empty() {
-                    break;
-                }
-            }
-            Ok(None)
-        };
+        let build = |stage: &Stage, files: &Files| self.build_for_questions(stage, files);
         let course = (&self.workshop.workspace, &self.workshop.course, &self.stages[..]);
         let seed = seeds::draw(draw.as_bytes(), 1)[0];
         let sheet = viva::sheet_without(
@@ -65,8 +54,25 @@ impl Grading<'_> {
         if self.progress.is_cancelled() {
             return Ok(false);
         }
-        let lines: String =
-            sheet?.lines().map(|line| printable(&line.replace('\t', "    ")) + "\n").collect();
-        record::write(&path, title + &lines).map(|()| true)
+        record::write(&path, title + &printable_lines(&sheet?)).map(|()| true)
+    }
+
+    /// Builds the programs of a stage in the sandbox. Returns `None` if the sources do not compile.
+    pub(crate) fn build_for_questions(
+        &self,
+        stage: &Stage,
+        files: &Files,
+    ) -> Result<Option<Programs>> {
+        let sources = self.workshop.sort(files).0;
+        let mut unused = self.blank("", GradingResult::Graded);
+        for base in [Base::Ours, Base::Own] {
+            if let Ok(ready) = self.attempt(base, &stage.package, &sources, &mut unused)? {
+                return Ok(Some(self.programs(stage, &ready.subject)));
+            }
+            if self.workshop.below(&stage.package).is_empty() {
+                break;
+            }
+        }
+        Ok(None)
     }
 }

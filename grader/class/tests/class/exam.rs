@@ -63,6 +63,7 @@ fn an_exam_without_a_roster_has_versions_and_can_get_more() {
     assert_eq!(names(), ["Version A", "Version B", "Version C", "Version D"]);
     assert!(class.read("final/sheets.html").contains("\"hasVersions\":true"));
     assert!(!class.path("final/points.csv").exists());
+    crate::privacy::assert_private(&class.path("final"));
     let printed = keys();
     assert_ne!(printed[0]["questions"], printed[1]["questions"]);
 

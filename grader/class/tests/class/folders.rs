@@ -49,7 +49,7 @@ fn a_report_replaces_no_file_of_the_instructor() {
 
     let mut files: Vec<String> =
         whole(&class.path("first")).into_iter().map(|file| file.0).collect();
-    files.retain(|file| !["notes.txt", "class.csv.new"].contains(&file.as_str()));
+    files.retain(|file| !["notes.txt", "class.csv.new", ".gitignore"].contains(&file.as_str()));
     files.push("times.csv".into());
     for (number, file) in files.iter().enumerate() {
         class.write(&format!("{number}/{file}"), "{}");

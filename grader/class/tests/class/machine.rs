@@ -143,6 +143,8 @@ fn a_refusal_by_apparmor_shows_the_profile_of_the_manual() {
 
 /// A separate user id, so that the neighbour does not disturb other tests.
 const USER: u32 = class::sandbox::NOBODY - 2;
+/// The instructor, who owns the folder that the container mounts.
+const OWNER: u32 = USER - 1;
 const MANUAL: &str = include_str!("../../../../docs/src/sandbox.md");
 
 /// Runs the manual's `docker run` in namespaces that are laid out like the image. Meanwhile, more
@@ -160,9 +162,11 @@ fn the_container_command_works_as_printed_next_to_a_busy_neighbour() {
     fs::set_permissions(class.path("course"), PermissionsExt::from_mode(0o700)).unwrap();
     assert!(include_str!("../../manifests/Dockerfile").contains("chmod 700 /course /root "));
     let printed = MANUAL.split_once("docker run ").unwrap().1.split_once("```").unwrap().0;
+    let (printed, second) = printed.split_once("docker run ").unwrap();
     let (options, arguments) = printed.split_once("cargo grade class").unwrap();
+    let grade = format!("/grade-class --uid {USER} {arguments}");
     let sysroot = Command::new("rustc").args(["--print", "sysroot"]).output().unwrap().stdout;
-    let run = |arguments: &str| {
+    let run = |options: &str, command: &str| {
         let mut bwrap = Command::new("bwrap");
         for folder in ["/usr", "/bin", "/lib", "/lib64", "/etc"] {
             bwrap.args(["--ro-bind-try", folder, folder]);
@@ -180,21 +184,26 @@ fn the_container_command_works_as_printed_next_to_a_busy_neighbour() {
             fs::create_dir_all(&from).unwrap();
             bwrap.arg("--bind").arg(from).arg(to);
         }
-        bwrap
-            .args(["sh", "-c", &format!("/grade-class --uid {USER} {arguments}")])
-            .output()
-            .unwrap()
+        bwrap.args(["sh", "-c", command]).output().unwrap()
     };
     // Each of them ends when its input is dropped.
     let mut cat = Command::new("cat");
     cat.uid(USER).stdin(Stdio::piped());
     let neighbours: Vec<_> = (0..70).map(|_| cat.spawn().unwrap()).collect();
-    let output = run(arguments);
+    let output = run(options, &grade);
     neighbours.into_iter().for_each(|mut cat| drop(cat.wait()));
     assert!(output.status.success(), "{output:?}");
     assert!(String::from_utf8_lossy(&output.stdout).contains("ann  6.00 of 6"), "{output:?}");
     assert!(class.path("class/report/index.html").is_file());
 
-    let output = run(&arguments.replace("--work /work", "--work /course/work"));
+    std::os::unix::fs::chown(class.path("class"), Some(OWNER), None).unwrap();
+    let (its_options, command) = second.split_once("tinykv-class").unwrap();
+    assert!(run(its_options, command).status.success());
+    for path in ["report", "report/submissions/ann", "report/submissions/ann/index.html"] {
+        let found = class.path("class").join(path).metadata().unwrap();
+        assert_eq!(std::os::unix::fs::MetadataExt::uid(&found), OWNER, "{path}");
+    }
+
+    let output = run(options, &grade.replace("--work /work", "--work /course/work"));
     assert!(String::from_utf8_lossy(&output.stderr).contains("`--work /work`"), "{output:?}");
 }

@@ -17,6 +17,7 @@ mod machine;
 mod manifests;
 mod ordinary;
 mod plans;
+mod privacy;
 mod refusals;
 mod releases;
 mod rosters;

@@ -329,7 +329,7 @@ fn a_private_test_counts_and_stays_secret_until_the_full_feedback() {
     let grade = |more: &[&str]| {
         class.grade(&[&["--no-sandbox", "--hidden-seeds", "987654"], more].concat())
     };
-    for options in [&["--feedback", "partial"][..], &[]] {
+    for options in [&[][..], &["--feedback", "partial"]] {
         grade(options).ends(0);
         let text = feedback(&class);
         assert!(text.contains("7.00 of 10") && text.contains("a private test"), "{text}");
@@ -338,6 +338,8 @@ fn a_private_test_counts_and_stays_secret_until_the_full_feedback() {
     grade(&["--feedback", "full"]).says("0 of 1 records are new");
     assert!(["A secret rule", "987654"].iter().all(|part| feedback(&class).contains(part)));
     assert!(!class.read("out/submissions/bo/results.json").contains("secret"));
+    grade(&[]).ends(0);
+    assert!(feedback(&class).contains("987654"));
 
     class.replace(PRIVATE, "get secret", "get s");
     grade(&[]).says("7.00 -> 10.00");

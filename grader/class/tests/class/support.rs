@@ -61,7 +61,8 @@ impl Class {
     }
 
     pub fn write(&self, name: &str, content: impl AsRef<[u8]>) {
-        class::record::write(&self.path(name), content).unwrap();
+        fs::create_dir_all(self.path(name).parent().unwrap()).unwrap();
+        fs::write(self.path(name), content).unwrap();
     }
 
     pub fn replace(&self, name: &str, from: &str, to: &str) {
