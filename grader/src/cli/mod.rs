@@ -232,7 +232,9 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
         checkpoints: Vec::new(),
         stages: Vec::new(),
     };
-    if let Some(version) = upgrade::finish(&app.workspace)? {
+    let finished = upgrade::finish(&app.workspace)?;
+    say(&upgrade::adopt(&app.workspace)?);
+    if let Some(version) = finished {
         let complete = format!(
             "The interrupted upgrade to course {version} is now complete. The files that it has \
              replaced are in "

@@ -301,7 +301,7 @@ impl Upgrade {
         let old = app.during("writing the files", || upgrade::apply(&app.workspace, &plan))?;
         say(&upgrade::settle(&app.workspace)?);
         let copies = "The upgrade is complete. Copies of the old files are in ";
-        say(&app.paint().line_with_path(copies, &old, " until you run cargo clean."));
+        say(&app.paint().line_with_path(copies, &old, "."));
         // A newer release may have a course that this grader cannot read.
         if let Ok(course) = app.workspace.course() {
             say(&Solved::of(&app.workspace)?.summary(&course));

@@ -7,6 +7,7 @@
 
 pub mod bughunt;
 pub mod hint;
+mod kept;
 pub mod list;
 pub mod pack;
 pub mod reset;

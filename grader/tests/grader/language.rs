@@ -149,7 +149,7 @@ fn an_upgrade_brings_the_chinese_files_and_names_files_exactly() {
 
     // An older grader leaves the README out, although it does the last step.
     fs::remove_file(old.root.join("README.zh.md")).unwrap();
-    fs::remove_file(old.root.join("target/grade/upgrade/added")).unwrap();
+    fs::remove_file(old.root.join(".grade/upgrade/added")).unwrap();
     old.grade(&["list"]).ends(0);
     assert_eq!(old.read("README.zh.md"), newer.read("README.zh.md"));
 

@@ -28,7 +28,7 @@ fn a_body_with_a_syntax_error_is_reset_and_kept() {
         course.replace(LIB, GET, body);
         course.grade(&["reset", "1.get"]).ends(0).omits("syntax error");
         assert_eq!(course.read(LIB), original, "{body}");
-        assert!(course.read(&format!("target/grade/reset/1.get-{number}.rs")).contains(body));
+        assert!(course.read(&format!(".grade/reset/1.get-{number}.rs")).contains(body));
     }
 }
 
@@ -90,7 +90,7 @@ fn a_stage_or_the_whole_course_is_reset_at_once() {
     course.grade(&["reset"]).ends(2);
     course.grade(&["reset", "1"]).ends(0).says("The holes of 1 have their original bodies");
     assert_eq!(course.read(LIB), original.replace(scan, "later()"));
-    let kept = course.read("target/grade/reset/1-1.rs");
+    let kept = course.read(".grade/reset/1-1.rs");
     assert!(kept.contains("mine()") && kept.contains("mine_too()"), "{kept}");
     course.grade(&["reset", "1"]).ends(0).says("Nothing was reset");
     course.grade(&["reset", "--all"]).ends(0);

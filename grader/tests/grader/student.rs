@@ -74,7 +74,7 @@ fn a_hole_can_be_reset() {
     let text = course.read(LIB);
     assert_eq!(text.matches("crate::hole(\"1.put\"").count(), 2, "{text}");
     assert!(text.contains("pairs: std::collections") && text.contains("self.pairs.get(key)"));
-    let kept = course.read("target/grade/reset/1.put-1.rs");
+    let kept = course.read(".grade/reset/1.put-1.rs");
     assert!(kept.contains("self.pairs.insert(key.into(), value.into());"), "{kept}");
     course.grade(&["reset", "1.get"]).ends(0);
     let field = "    pairs: std::collections::BTreeMap<String, String>,\n";

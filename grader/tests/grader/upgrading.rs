@@ -1,6 +1,7 @@
 //! Tests upgrades to a newer release: the student's code stays, the course's changes are added, and
 //! conflicts are reported.
 
+mod cleaning;
 mod other_files;
 mod released;
 
@@ -83,7 +84,7 @@ fn a_students_work_survives_a_newer_release() {
     assert_eq!(old.read("kv/src/mine.rs"), "// my own file\n");
     // The course's own files are replaced, and the old versions are kept.
     assert!(!old.read("docs/src/chapter-1.md").contains("my note"));
-    assert!(old.read("target/grade/upgrade/old/docs/src/chapter-1.md").contains("my note"));
+    assert!(old.read(".grade/upgrade/old/docs/src/chapter-1.md").contains("my note"));
     // The workspace builds, and the next task is a hole, not an error.
     old.grade(&["1"]).ends(1).says("Start here.");
     // The workspace has the newer release now. A second upgrade changes nothing, and a reset
@@ -202,7 +203,7 @@ fn a_test_that_came_later_costs_no_points() {
     assert!(carried.contains("\"1.get\": \"0.0.1\"") && !carried.contains("2.scan"), "{carried}");
     // Without the record, the test counts.
     std::fs::remove_file(old.root.join("grader/carried.json")).unwrap();
-    std::fs::remove_dir_all(old.root.join("target/grade/upgrade")).unwrap();
+    std::fs::remove_dir_all(old.root.join(".grade/upgrade")).unwrap();
     old.grade(&["1"])
         .ends(1)
         .says("1 A map 2/3 3.0/6")
@@ -282,7 +283,7 @@ fn an_upgrade_that_fails_halfway_is_rolled_back() {
     // The last of the new files is lost.
     let last = plan.write.keys().next_back().unwrap();
     assert!(plan.write.len() > 2);
-    std::fs::remove_file(old.root.join("target/grade/upgrade/new").join(last)).unwrap();
+    std::fs::remove_file(old.root.join(".grade/upgrade/new").join(last)).unwrap();
     old.grade(&["list"]).ends(2).complains("the upgrade failed, and the workspace is unchanged");
     assert!(before == everything(&old), "only a part of the tree was restored");
     old.grade(&["list"]).ends(0);

@@ -88,7 +88,7 @@ pub(super) fn next_steps(
     backup: &str,
 ) -> Result<String> {
     let mut text = format!(
-        "The course's code is removed from {what}. It is kept in {backup} until you run cargo clean.\n\
+        "The course's code is removed from {what}. It is kept in {backup}.\n\
          Your work on later stages stays. Their tests and the servers may need this code, and work again when you have written it.\n"
     );
     if let left @ [_, ..] = &Solved::of(workspace)?.among(stages.iter().copied())[..] {

@@ -2,8 +2,8 @@
 //!
 //! The original bodies are in `grader/base.json`. A function is found by its path, even if the
 //! student moved it to another file. Only bodies are restored. Helpers, fields and imports stay,
-//! because other code may use them by now. The student's text is kept in `target/grade/reset`, in a
-//! new file each time, until `cargo clean`. The file may have syntax errors: see [`body`].
+//! because other code may use them by now. The student's text is kept in `.grade/reset`, in a new
+//! file each time. The file may have syntax errors: see [`body`].
 //!
 //! A hole that came solved is emptied too, once the record has its empty body: see [`going_back`].
 
@@ -70,7 +70,7 @@ pub fn reset(workspace: &Workspace, course: &Course, id: &str) -> Result<String>
         return going_back::next_steps(workspace, &format!("hole {}", hole.id), &[stage], &backup);
     }
     Ok(format!(
-        "hole {} has its original body again, in {}.\nYour code is kept in {backup} until you run cargo clean. Your own helpers, fields and imports are unchanged.\n{}",
+        "hole {} has its original body again, in {}.\nYour code is kept in {backup}. Your own helpers, fields and imports are unchanged.\n{}",
         hole.id,
         files.join(", "),
         errors()
@@ -101,7 +101,7 @@ pub(crate) fn stages(workspace: &Workspace, course: &Course, stages: &[&Stage]) 
         return going_back::next_steps(workspace, &name_stages(&ids), stages, &backup);
     }
     Ok(format!(
-        "The holes of {} have their original bodies again, in {files}.\nYour code is kept in {backup} until you run cargo clean. Your own helpers, fields and imports are unchanged.\n",
+        "The holes of {} have their original bodies again, in {files}.\nYour code is kept in {backup}. Your own helpers, fields and imports are unchanged.\n",
         ids.join(", ")
     ))
 }
@@ -183,13 +183,17 @@ fn syntax_error(workspace: &Workspace, file: &str) -> Option<String> {
     cut::functions(&text).is_err().then(|| format!("{file} has a syntax error."))
 }
 
+/// The folder of the backups, among the [kept](super::kept) ones.
+pub(super) const BACKUPS: &str = "reset";
+
 fn backup(workspace: &Workspace, id: &str, text: &str) -> Result<String> {
-    let folder = workspace.scratch().join("reset");
+    let folder = super::kept::path(workspace, BACKUPS);
     fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
     let names = (1..).map(|number| folder.join(format!("{id}-{number}.rs")));
-    let file = names.take(9999).find(|file| !file.exists()).context(
-        "there are 9999 backups of this hole already; delete some in target/grade/reset",
-    )?;
+    let file = names
+        .take(9999)
+        .find(|file| !file.exists())
+        .context("there are 9999 backups of this hole already; delete some in .grade/reset")?;
     fs::write(&file, text).with_context(|| format!("cannot write {}", file.display()))?;
     Ok(file.strip_prefix(&workspace.root).unwrap_or(&file).display().to_string())
 }

@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
-use super::Plan;
-use crate::model::base::BASE;
+use super::{Plan, adopt};
 use crate::model::tree;
 use crate::model::workspace::Workspace;
+use crate::student::kept;
 
 /// The journal lists the remaining work. It exists until the upgrade is complete.
 const JOURNAL: &str = "journal.json";
@@ -23,41 +23,12 @@ struct Journal {
     remove: BTreeSet<String>,
 }
 
-/// The usual folder of the journal, relative to the root.
-const FOLDER: &str = "target/grade/upgrade";
-
-/// Returns the folder of the journal. Several workspaces may share cargo's target folder, and one
-/// must not complete the upgrade of another. So the folder is inside the workspace. If a link leads
-/// out of it, the folder's name says whose it is.
-fn folder(workspace: &Workspace) -> PathBuf {
-    let root = &workspace.root;
-    match tree::first_link(root, FOLDER) {
-        None => root.join(FOLDER),
-        Some(_) => root.join(format!("{FOLDER}-{}", workspace.id())),
-    }
-}
+/// The folder of the last upgrade, among the [`kept`] ones.
+pub(super) const UPGRADE: &str = "upgrade";
 
 /// Returns the folder with the files that the last upgrade has replaced. It may not exist.
-///
-/// The grader of the older release carries out an upgrade, and it may have used a shared folder.
 pub(crate) fn replaced(workspace: &Workspace) -> PathBuf {
-    let own = folder(workspace).join("old");
-    if own.exists() {
-        return own;
-    }
-    let shared = [workspace.root.join(FOLDER), workspace.scratch().join("upgrade")];
-    let found = shared.into_iter().find(|folder| belongs_to(workspace, folder));
-    found.map_or(own, |folder| folder.join("old"))
-}
-
-/// Returns true if the upgrade in a shared folder has installed this workspace's release. If that
-/// also holds for a workspace around the folder, the upgrade is that one's.
-fn belongs_to(workspace: &Workspace, folder: &Path) -> bool {
-    let Ok(installed) = fs::read(folder.join("new").join(BASE)) else { return false };
-    let has_it = |root: &Path| fs::read(root.join(BASE)).is_ok_and(|base| base == installed);
-    let is_anothers = Workspace::find(folder)
-        .is_ok_and(|around| around.root != workspace.root && has_it(&around.root));
-    has_it(&workspace.root) && !is_anothers
+    kept::path(workspace, UPGRADE).join("old")
 }
 
 /// Carries out a plan. Returns the folder with copies of the old files.
@@ -67,23 +38,18 @@ fn belongs_to(workspace: &Workspace, folder: &Path) -> bool {
 pub fn apply(workspace: &Workspace, plan: &Plan) -> Result<PathBuf> {
     prepare(workspace, plan)?;
     finish(workspace)?;
-    Ok(folder(workspace).join("old"))
+    Ok(replaced(workspace))
 }
 
-/// Writes the new files, copies of the old files, and the journal to the scratch folder. The
+/// Writes the new files, copies of the old files, and the journal to `.grade`. The
 /// workspace does not change.
 ///
 /// # Errors
 /// A file cannot be read or written.
 pub fn prepare(workspace: &Workspace, plan: &Plan) -> Result<()> {
-    let folder = folder(workspace);
-    if folder.exists() {
-        // The last upgrade may have the only copy of a file that the student had changed.
-        let mut names = (1..=u32::MAX).map(|number| folder.with_extension(number.to_string()));
-        let aside = names.find(|name| !name.exists()).unwrap_or_default();
-        fs::rename(&folder, aside)
-            .with_context(|| format!("cannot rename {}", folder.display()))?;
-    }
+    let folder = kept::path(workspace, UPGRADE);
+    // The last upgrade may have the only copy of a file that the student had changed.
+    kept::set_aside(&folder)?;
     tree::write(&folder.join("new"), &workspace.keep_line_ends(plan.write.clone()))?;
     let touched = plan.write.keys().chain(&plan.remove);
     let mut old = tree::Files::new();
@@ -109,7 +75,8 @@ pub fn prepare(workspace: &Workspace, plan: &Plan) -> Result<()> {
 /// # Errors
 /// The journal is damaged. Or a file cannot be written; in that case, all changes are undone.
 pub fn finish(workspace: &Workspace) -> Result<Option<String>> {
-    let folder = folder(workspace);
+    let older = adopt::former_folder(workspace);
+    let folder = if older.join(JOURNAL).exists() { older } else { kept::path(workspace, UPGRADE) };
     let Ok(text) = fs::read(folder.join(JOURNAL)) else { return Ok(None) };
     let journal: Journal = serde_json::from_slice(&text).with_context(|| {
         format!(

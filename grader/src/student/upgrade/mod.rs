@@ -5,6 +5,7 @@
 //! starter. The student's helpers, fields and written holes stay, and the course's changes
 //! elsewhere in the file are added. All other files belong to the course and are replaced. If the
 //! student had changed one, a copy is kept. Then `settle` handles moved files and new holes.
+//! The copies are in `.grade`, to which `adopt` also brings those that an older grader has made.
 //!
 //! Invariants:
 //!
@@ -19,12 +20,14 @@
 //! - *Files that are not part of the course stay unchanged.* So do links, and the files there.
 //!   If the newer release changes such a file, that is a conflict.
 
+mod adopt;
 mod apply;
 pub mod carried;
 mod checkpoint;
 mod plan;
 mod settle;
 
+pub(crate) use adopt::adopt;
 pub(crate) use apply::replaced;
 pub use apply::{apply, finish, prepare};
 pub(crate) use plan::{Choices, plan_with};

@@ -117,6 +117,7 @@ fn forget(root: &Path) {
     ] {
         let _ = fs::remove_file(root.join("target/grade").join(state));
     }
+    let _ = fs::remove_dir_all(root.join(".grade"));
     for entry in fs::read_dir(root.join("target/grade")).into_iter().flatten().flatten() {
         if entry.path().file_stem().is_some_and(|name| name == "reset" || name == "upgrade") {
             let _ = fs::remove_dir_all(entry.path());

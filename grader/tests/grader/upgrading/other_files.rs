@@ -16,7 +16,7 @@ const CHAPTER: &str = "docs/src/chapter-1.md";
 const CARRIED: &str = "grader/carried.json";
 
 /// Works like [`releases`], in a new folder. Returns the workspace and the newer starter.
-fn fresh(name: &str, change: impl Fn(&Course)) -> (Course, String) {
+pub fn fresh(name: &str, change: impl Fn(&Course)) -> (Course, String) {
     let _ = fs::remove_dir_all(scratch().join(name));
     let (old, new) = releases(&format!("{name}/mine"));
     change(&new);
@@ -24,7 +24,7 @@ fn fresh(name: &str, change: impl Fn(&Course)) -> (Course, String) {
 }
 
 /// Starts an upgrade, and stops before the first file changes.
-fn interrupt(old: &Course, newer: &str) {
+pub fn interrupt(old: &Course, newer: &str) {
     let workspace = Workspace::find(&old.root).unwrap();
     upgrade::prepare(&workspace, &upgrade::plan(&workspace, newer.as_ref()).unwrap()).unwrap();
 }
@@ -36,7 +36,7 @@ fn a_second_upgrade_keeps_the_copies_of_the_first() {
     for _ in 0..3 {
         old.grade(&["upgrade", &newer]).ends(0);
     }
-    assert!(old.read(&format!("target/grade/upgrade.1/old/{CHAPTER}")).contains("my note"));
+    assert!(old.read(&format!(".grade/upgrade.1/old/{CHAPTER}")).contains("my note"));
 }
 
 #[test]
@@ -45,8 +45,8 @@ fn an_edit_after_an_interruption_is_kept() {
     interrupt(&old, &newer);
     old.append(LIB, "// an evening's work\n");
     let completed = old.grade(&["list"]);
-    assert!(old.read(&format!("target/grade/upgrade/old/{LIB}")).contains("an evening's work"));
-    completed.ends(0).says("is now complete").says("target/grade/upgrade/old");
+    assert!(old.read(&format!(".grade/upgrade/old/{LIB}")).contains("an evening's work"));
+    completed.ends(0).says("is now complete").says(".grade/upgrade/old");
 }
 
 #[test]
@@ -54,11 +54,11 @@ fn the_advice_for_a_damaged_journal_completes_the_upgrade() {
     let (old, newer) = fresh("upgrade-damaged", |_| {});
     interrupt(&old, &newer);
     old.write(LIB, "// The power failed after this file had changed.\n");
-    old.write("target/grade/upgrade/journal.json", "{");
+    old.write(".grade/upgrade/journal.json", "{");
     old.grade(&["list"]).ends(2).complains("journal.json is damaged").complains("upgrade again");
 
-    fs::remove_file(old.root.join("target/grade/upgrade/journal.json")).unwrap();
-    old.write(LIB, &old.read(&format!("target/grade/upgrade/old/{LIB}")));
+    fs::remove_file(old.root.join(".grade/upgrade/journal.json")).unwrap();
+    old.write(LIB, &old.read(&format!(".grade/upgrade/old/{LIB}")));
     old.grade(&["upgrade", &newer]).ends(0);
     assert!(old.read(LIB).contains("no pair at all") && old.read(LIB).contains("fn helped("));
 }
@@ -155,12 +155,15 @@ fn an_earlier_graders_record_in_a_shared_folder_counts_only_for_its_release() {
     let (old, newer) = fresh("upgrade-earlier", |_| {});
     merge_only(&old, &newer);
     let shared = old.root.with_file_name("builds");
-    fs::rename(old.root.join("target"), &shared).unwrap();
+    fs::create_dir(&shared).unwrap();
+    fs::rename(old.root.join(".grade"), shared.join("grade")).unwrap();
     let clone = Course::toy("upgrade-earlier/clone");
     clone.replace("grader/course.toml", "version = \"0.0.1\"", "version = \"0.0.3\"");
     for (course, is_upgraded) in [(&clone, false), (&old, true)] {
         let mut list = course.command(&["list"]);
         ran(&list.env("CARGO_TARGET_DIR", &shared).output().unwrap()).ends(0);
         assert_eq!(course.root.join(CARRIED).exists(), is_upgraded);
+        assert_eq!(course.root.join(".grade/upgrade").exists(), is_upgraded);
     }
+    assert!(shared.join("grade/upgrade/old").exists(), "another workspace may need it");
 }

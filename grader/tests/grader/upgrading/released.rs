@@ -38,7 +38,7 @@ fn a_workspace_of_0_1_26_keeps_its_points_and_its_copies() {
     course.grade(&["1"]).ends(0).says("1 A map 2/3 6.0/6").says("hole 1.get needs another look");
     assert_eq!(course.read("grader/carried.json"), sample("grader/carried.json"));
     for file in IN_SCRATCH {
-        let kept = course.read(&format!("target/grade/{file}"));
+        let kept = course.read(&format!(".grade/{file}"));
         assert_eq!(kept, sample(&format!("scratch/{file}")), "{file}");
     }
 }
