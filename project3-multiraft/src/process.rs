@@ -123,10 +123,14 @@ pub fn parse_millis(text: &str) -> Option<u64> {
 pub(crate) fn read_config<T: serde::de::DeserializeOwned>(
     path: &std::path::Path,
 ) -> Result<T, String> {
-    let text = std::fs::read_to_string(path).map_err(|e| {
+    let bytes = std::fs::read(path).map_err(|e| {
         format!("--config {} cannot be read: {e}. Correct the path", path.display())
     })?;
-    toml::from_str(&text).map_err(|e| format!("--config {}: {e}", path.display()))
+    // UTF-16 without its byte-order mark can be valid UTF-8, with a zero beside each letter.
+    let Some(text) = str::from_utf8(&bytes).ok().filter(|text| !text.contains('\0')) else {
+        return Err(format!("--config {} is not UTF-8 text. Save it as UTF-8", path.display()));
+    };
+    toml::from_str(text).map_err(|e| format!("--config {}: {e}", path.display()))
 }
 
 /// Reads a field as the text of its flag. The file may also have a number, or a list of texts.

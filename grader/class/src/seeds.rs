@@ -9,6 +9,8 @@ use std::path::Path;
 use anyhow::{Context, Result, bail};
 use sha2::{Digest, Sha256};
 
+use crate::text::decode;
+
 /// The default number of derived seeds.
 pub const DRAWN: usize = 3;
 
@@ -42,7 +44,7 @@ pub fn secret(path: &Path) -> Result<Vec<u8>> {
             path.display()
         );
     }
-    if secret.starts_with(OF_EXAM.as_bytes()) {
+    if decode(&secret).0.starts_with(OF_EXAM) {
         bail!("{} belongs to an exam; give the class a secret of its own", path.display());
     }
     Ok(secret)

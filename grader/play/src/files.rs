@@ -22,18 +22,15 @@ pub fn read(path: &Path) -> Result<String> {
         .and_then(|file| file.take(8 * MAX_BYTES as u64).read_to_end(&mut bytes))
         .with_context(|| format!("cannot read the script {}", path.display()))?;
     // PowerShell and Notepad may write UTF-16, which begins with a byte order mark.
-    let text = match bytes[..] {
-        [0xff, 0xfe, ..] => from_utf16(&bytes, u16::from_le_bytes),
-        [0xfe, 0xff, ..] => from_utf16(&bytes, u16::from_be_bytes),
-        _ => String::from_utf8_lossy(&bytes).into_owned(),
-    };
+    let (text, _, has_errors) = encoding_rs::UTF_8.decode(&bytes);
+    let is_exact = !has_errors && !text.contains('\0');
+    // The limit may have cut a character in two, and such a script is refused for its size.
+    ensure!(
+        is_exact || text.len() > MAX_BYTES,
+        "the script {} is not UTF-8 text; save it as UTF-8",
+        printable(path)
+    );
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
-}
-
-fn from_utf16(bytes: &[u8], read_unit: fn([u8; 2]) -> u16) -> String {
-    let (pairs, _odd_byte) = bytes.as_chunks();
-    let units: Vec<u16> = pairs.iter().copied().map(read_unit).collect();
-    String::from_utf16_lossy(&units)
 }
 
 /// Runs one script with all its output, or several with one line each. Returns true if all pass.
@@ -51,7 +48,9 @@ pub fn run(engine: &mut Engine, paths: &[PathBuf]) -> Result<bool> {
     }
     let mut passed = 0;
     for file in &files {
-        let answer = engine.play(Request::new(&read(file)?))?;
+        // One student's file must not keep the others from being checked.
+        let Ok(script) = read(file).inspect_err(|why| say(&format!("{why:#}\n"))) else { continue };
+        let answer = engine.play(Request::new(&script))?;
         say(&result_line(engine, file, &answer));
         passed += usize::from(answer.passes());
     }

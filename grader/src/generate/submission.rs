@@ -21,7 +21,7 @@ use crate::model::base::BASE;
 use crate::model::checkpoint::{Solved, name_stages};
 use crate::model::course::{Course, Stage};
 use crate::model::given::{self, Given};
-use crate::model::handed_in::{HandedIn, MAX_SOURCE_BYTES, Release};
+use crate::model::handed_in::{HandedIn, MAX_SOURCE_BYTES, Release, encoding_note};
 use crate::model::track;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
@@ -67,7 +67,7 @@ pub fn prepare_for(
     }
     let solved = Solved::in_sources(&work.sources, work.record.as_ref());
 
-    let mut notes = Vec::new();
+    let mut notes = Vec::from_iter(encoding_note(&work.not_utf8));
     // The source folders that do not come from this workspace.
     let mut replaced = Vec::new();
     let mut has_sources = false;

@@ -42,6 +42,8 @@ pub struct HandedIn {
     pub is_on_track: Option<bool>,
     /// The paths and sizes of the Rust files that were too large to read.
     pub(crate) oversized: Vec<(String, u64)>,
+    /// The paths of the Rust files that are not UTF-8 text.
+    pub(crate) not_utf8: Vec<String>,
     /// The version of the course that the record or the course file states.
     version: Option<String>,
 }
@@ -102,7 +104,14 @@ impl HandedIn {
         if is_on_track == Some(false) {
             sources.retain(|path, _| !path.starts_with(track::OWN_SOURCES));
         }
-        HandedIn { sources, record, is_on_track, oversized: Vec::new(), version }
+        HandedIn {
+            sources,
+            record,
+            is_on_track,
+            oversized: Vec::new(),
+            not_utf8: Vec::new(),
+            version,
+        }
     }
 
     /// Reads a folder that is laid out like the course. `packages` are the folders of the student
@@ -123,6 +132,7 @@ impl HandedIn {
     ) -> Result<Self> {
         let mut sources = Files::new();
         let mut oversized = Vec::new();
+        let mut not_utf8 = Vec::new();
         let packages = packages.into_iter().map(String::as_str);
         for package in packages.filter(|folder| *folder != track::FOLDER).chain([track::FOLDER]) {
             let folder = format!("{package}/src");
@@ -133,7 +143,15 @@ impl HandedIn {
                     oversized.push((path, bytes));
                     continue;
                 }
-                let content = given::plain(&fs::read(root.join(&path)).with_context(failed)?);
+                let mut content = fs::read(root.join(&path)).with_context(failed)?;
+                // A zero byte is a sign of UTF-16, of which replacement characters would save nothing.
+                if content.contains(&0) {
+                    not_utf8.push(path.clone());
+                } else if str::from_utf8(&content).is_err() {
+                    not_utf8.push(path.clone());
+                    content = String::from_utf8_lossy(&content).into_owned().into();
+                }
+                let content = given::plain(&content);
                 for other in included::by(&path, &content) {
                     if included::counts(&other, &folder) {
                         sources.extend(small_file(root, &other, MAX_SOURCE_BYTES));
@@ -144,7 +162,11 @@ impl HandedIn {
         }
         let others = [BASE, COURSE].map(|path| small_file(root, path, MAX_RECORD_BYTES));
         let others = others.into_iter().flatten().collect();
-        Ok(HandedIn { oversized, ..HandedIn::of_files(sources, &others, expects_own_raft) })
+        Ok(HandedIn {
+            oversized,
+            not_utf8,
+            ..HandedIn::of_files(sources, &others, expects_own_raft)
+        })
     }
 
     /// Merges the sources with today's starter. A file that cannot be merged stays as it is.
@@ -183,6 +205,16 @@ impl HandedIn {
         }
         merge
     }
+}
+
+/// Returns the note about the sources that are not UTF-8 text, if there are any.
+pub fn encoding_note(paths: &[impl AsRef<str>]) -> Option<String> {
+    (!paths.is_empty()).then(|| {
+        format!(
+            "not UTF-8 text, so some characters could not be read: {}; please save sources as UTF-8",
+            some(paths)
+        )
+    })
 }
 
 fn declared_version(others: &Files) -> Option<String> {

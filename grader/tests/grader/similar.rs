@@ -53,6 +53,20 @@ fn a_renamed_copy_is_found_and_common_code_is_ignored() {
 }
 
 #[test]
+fn a_source_that_is_not_utf_8_is_compared_and_graded() {
+    let course = Course::toy("similar-latin");
+    let source = course.read(LIB) + &audit(["x", "left", "right"], "");
+    for name in ["ada", "bob"] {
+        course.write(&format!("class/{name}/{LIB}"), &source);
+    }
+    let latin = [source.as_bytes(), b"// By Ana\xefs.\n"].concat();
+    std::fs::write(course.root.join("class/bob").join(LIB), latin).unwrap();
+    course.grade(&["similar", "class"]).ends(0).says("ada bob").omits("skipped");
+    let graded = course.grade(&["--judge", "--no-sandbox", "--submission", "class/bob"]);
+    graded.ends(0).says("kv/src/lib.rs; please save sources as UTF-8");
+}
+
+#[test]
 fn partners_are_compared_as_one_work() {
     let course = Course::toy("similar-partners");
     submit(&course, "ada", &audit(["total", "key", "value"], "").replace("audit", "draft"));
@@ -76,12 +90,11 @@ fn a_typed_list_of_partners_is_read_or_explained() {
         std::fs::write(course.root.join("class/.partners"), list).unwrap();
         course.grade(&["similar", "class"])
     };
-    let utf16 = "\u{feff}Ada B\tBo Li\r\n".encode_utf16().flat_map(u16::to_le_bytes);
     for list in [
         &b"Ada B\tBo Li\tunreadable\n"[..],
         b"\n Ada B \t\tBo Li \t\r\n\t\r\n",
         b"\xef\xbb\xbfAda B\tBo Li",
-        &Vec::from_iter(utf16),
+        b"Ada B\tBo Li\rcyd\r",
     ] {
         let ran = compare(list);
         ran.ends(0).says("Ada B + Bo Li cyd");
@@ -93,7 +106,10 @@ fn a_typed_list_of_partners_is_read_or_explained() {
         .complains(r#".partners, line 2: "Ada B, Bo Li" fits no"#)
         .complains(r#".partners, line 3: "Bo Lee" fits no"#)
         .complains("a tab between");
-    compare(b"Zo\xeb\tcyd\n").ends(2).complains("save it as UTF-8");
+    let utf16 = |text: &str| Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    for list in [b"Zo\xeb\tcyd\n".into(), utf16("\u{feff}Ada B\tcyd"), utf16("Ada B\tcyd")] {
+        compare(&list).ends(2).complains(".partners is not UTF-8").complains("with tabs");
+    }
 }
 
 #[test]

@@ -146,7 +146,7 @@ impl Starter {
         let mut work = Work { name, kind, sources: Vec::new(), unread: Vec::new() };
         for (path, content) in files {
             let read = std::str::from_utf8(content)
-                .map_err(|_| "it is not valid UTF-8 text".to_owned())
+                .map_err(|_| "it is not UTF-8 text; `class unpack` converts it".to_owned())
                 .and_then(|text| self.source(path, text));
             match read {
                 Ok(source) => work.sources.push(source),

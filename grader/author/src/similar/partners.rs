@@ -3,8 +3,8 @@
 //! `cargo grade class unpack --roster` writes it next to the students' folders. Each line has the
 //! folders of one group, separated by tabs. A group is compared as one work.
 //!
-//! Instructors also type lines. So spaces around a name, empty cells and a byte-order mark make no
-//! difference, lines with a common name are one group, and an unknown name gets a warning.
+//! Instructors also type lines. So line ends, spaces around a name, empty cells and a byte-order mark
+//! make no difference. Lines with a common name are one group, and an unknown name gets a warning.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -36,21 +36,19 @@ fn lines(class: &Path) -> Result<Vec<Vec<String>>> {
         Err(e) if e.kind() == ErrorKind::NotFound => Vec::new(),
         bytes => bytes.with_context(|| format!("cannot read {}", path.display()))?,
     };
-    let text = decode(&bytes)
-        .with_context(|| format!("cannot read {} as text; save it as UTF-8", path.display()))?;
+    // A student's first command builds this crate, so it has no library for other encodings.
+    let text =
+        str::from_utf8(&bytes).ok().filter(|text| !text.contains('\0')).with_context(|| {
+            format!(
+                "{} is not UTF-8 text; save it as UTF-8, with tabs between the names",
+                path.display()
+            )
+        })?;
     let names = |line: &str| {
         line.split('\t').map(str::trim).filter(|name| !name.is_empty()).map(String::from).collect()
     };
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
     Ok(text.trim_start_matches('\u{feff}').lines().map(names).collect())
-}
-
-/// Decodes UTF-8, or the UTF-16 in which Excel and PowerShell save text with tabs.
-fn decode(bytes: &[u8]) -> Option<String> {
-    if !bytes.starts_with(&[0xff, 0xfe]) {
-        return String::from_utf8(bytes.to_vec()).ok();
-    }
-    let units = bytes.as_chunks().0.iter().map(|&unit| u16::from_le_bytes(unit));
-    char::decode_utf16(units).map(Result::ok).collect()
 }
 
 /// Returns a warning for each name in the list of `class` that fits no folder in `unpacked`. That is

@@ -16,7 +16,7 @@ use super::order::Student;
 use super::printed::{KEYS, RECORD, SHEETS};
 use crate::folders::{is_taken, make_private};
 use crate::roster::Roster;
-use crate::text::printable;
+use crate::text::{decode, printable};
 use crate::{record, seeds};
 
 const FILE: &str = "secret.txt";
@@ -35,8 +35,11 @@ impl Secret {
         if !is_taken(&path) {
             create(folder, &path)?;
         }
-        let text = fs::read(&path).with_context(|| format!("{} cannot be read", path.display()))?;
-        Secret::parse(&String::from_utf8_lossy(&text)).with_context(|| {
+        let bytes =
+            fs::read(&path).with_context(|| format!("{} cannot be read", path.display()))?;
+        let (text, is_exact) = decode(&bytes);
+        ensure!(is_exact, "{} is not UTF-8 text; save it as UTF-8", path.display());
+        Secret::parse(&text).with_context(|| {
             let path = path.display();
             format!("{path} is not the secret of an exam; give the exam a folder of its own")
         })

@@ -5,13 +5,11 @@ use std::io::Read;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization;
 
 use super::columns::{GROUP, SUBMISSION};
-use crate::text::{BOM, tame};
+use crate::text::{BOM, decode, tame};
 
 /// The maximum size of a table, in bytes.
 const LARGEST: u64 = 8 << 20;
@@ -58,8 +56,11 @@ impl Sheet {
         if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0") {
             bail!("it is a workbook; save it as CSV");
         }
-        let text = decode(bytes);
-        let text = text.trim_start_matches(BOM).trim_end_matches('\u{1a}');
+        let (text, is_exact) = decode(bytes);
+        if !is_exact {
+            bail!("it is not UTF-8 text; save it as UTF-8, which Excel calls \"CSV UTF-8\"");
+        }
+        let text = text.trim_end_matches('\u{1a}');
         let mut best = (0, b',', 0);
         for delimiter in *b",;\t|" {
             for (at, row) in rows(text, delimiter).take(TITLE_ROWS).enumerate() {
@@ -157,20 +158,6 @@ fn rows(text: &str, delimiter: u8) -> impl Iterator<Item = Vec<String>> {
     let rows = reader.from_reader(text.as_bytes()).into_records().flatten();
     let filled = rows.filter(|row| row.iter().any(|cell| !cell.trim().is_empty()));
     filled.map(|row| row.iter().map(str::to_owned).collect())
-}
-
-fn decode(bytes: &[u8]) -> String {
-    let encoding = match (Encoding::for_bom(bytes), bytes) {
-        (Some((marked, _)), _) => marked,
-        (None, [_, 0, ..]) => UTF_16LE,
-        (None, [0, ..]) => UTF_16BE,
-        (None, _) => {
-            let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
-            detector.feed(bytes, true);
-            detector.guess(None, Utf8Detection::Allow)
-        }
-    };
-    encoding.decode(bytes).0.into_owned()
 }
 
 /// Reduces a name to its letters and digits, in lower case and without accents. Two numbers keep a

@@ -17,12 +17,13 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use encoding_rs::WINDOWS_1252;
 use grader::model::given::{self, some};
+use grader::model::handed_in;
 use grader::model::tree::{self, Files};
 use grader::model::{holes, included, track};
 
 use super::{NESTING, Scan};
+use crate::text::decode;
 
 /// The maximum size of all sources together, in bytes.
 const SOURCES: usize = 16 << 20;
@@ -105,7 +106,7 @@ impl Layout {
     pub(super) fn arrange(&self, scan: &Scan<'_>) -> Result<Unpacked, String> {
         let mut found = Unpacked::default();
         let mut copies = BTreeMap::<&str, Files>::new();
-        let (mut strays, mut recoded) = (Vec::new(), Vec::new());
+        let (mut strays, mut not_utf8) = (Vec::new(), Vec::new());
         for (path, content) in &scan.files {
             let lower = path.to_ascii_lowercase();
             let inside = self.split(path);
@@ -118,13 +119,9 @@ impl Layout {
                 continue;
             }
             let content = content.as_ref().map_err(String::clone)?;
-            let content = if std::str::from_utf8(content).is_ok() {
-                given::plain(content)
-            } else {
-                recoded.push(path);
-                // The decoder also recognizes UTF-16 by its byte-order mark.
-                given::plain(WINDOWS_1252.decode(content).0.as_bytes())
-            };
+            let (text, is_exact) = decode(content);
+            not_utf8.extend((!is_exact).then_some(path));
+            let content = given::plain(text.as_bytes());
             let in_place = inside.as_ref().is_some_and(|(_, place)| {
                 self.starter.contains_key(place) || original_name(path) == parts(path).1
             });
@@ -145,9 +142,7 @@ impl Layout {
             return Err(self.nothing_found(scan));
         }
         check_size(found.sources.values().map(Vec::len).sum())?;
-        if !recoded.is_empty() {
-            found.notes.push(format!("converted to UTF-8 for the compiler: {}", some(&recoded)));
-        }
+        found.notes.extend(handed_in::encoding_note(&not_utf8));
         for (path, content) in &scan.files {
             if let (Some(path), Ok(content)) = (path.strip_prefix(top), content)
                 && !found.sources.contains_key(path)

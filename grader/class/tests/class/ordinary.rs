@@ -82,7 +82,6 @@ fn usual_forms_give_the_same_sources() {
         ("loose", zip(&[("lib (1).rs", lib)])),
         ("case", zip(&[("a/b/c/d/e/KV/Src/Lib.rs", lib)])),
         ("notepad", zip(&[("kv/src/lib.rs.txt", text.replace('\n', "\r\n").as_bytes())])),
-        ("latin", zip(&[(LIB, &encoding_rs::WINDOWS_1252.encode(&text).0)])),
         (
             "hidden",
             zip(&[(LIB, lib), (".history/kv/src/lib.rs", b"1"), ("target/kv/src/lib.rs", b"2")]),

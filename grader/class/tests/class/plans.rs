@@ -36,7 +36,7 @@ fn a_file_may_have_the_id_before_the_name() {
     }
     // A Chinese Excel saves its tables in GBK.
     class.write("list.csv", encoding_rs::GBK.encode(roster).0);
-    class.run(&["../in", "--plan", "--roster", "../list.csv"]).ends(0).says("张伟 (20231001)");
+    class.run(&["../in", "--plan", "--roster", "../list.csv"]).ends(2).complains("CSV UTF-8");
 
     // Any text may follow both, but it does not tell which attempt is the last.
     let others =

@@ -117,8 +117,8 @@ fn late_days_and_overrides_survive_regrading_and_merging() {
         upload(&class, name, true);
     }
     upload(&class, "zoe (9).zip", false);
-    // This is a list from a German Excel: Windows-1252, semicolons and decimal commas.
-    let roster = b"Autumn\r\nLate days;E-Mail;Name;Extension;Group\r\n2,5;zoe@example.org;Zo\xeb M\xfcller;1;\r\n;;=Bo;;Team 1\r\n;;Ann;;Team 1\r\n;;Jos\xe9;;\r\n";
+    // This is a list from a German Excel: semicolons and decimal commas.
+    let roster = "Autumn\r\nLate days;E-Mail;Name;Extension;Group\r\n2,5;zoe@example.org;Zoë Müller;1;\r\n;;=Bo;;Team 1\r\n;;Ann;;Team 1\r\n;;José;;\r\n";
     grade(&class, roster, &["--late-penalty", "25"])
         .ends(1)
         .says("zoe-wu: it is not in the roster");

@@ -56,6 +56,18 @@ fn a_setting_that_would_be_misread_is_refused() {
 }
 
 #[test]
+fn a_file_in_another_encoding_is_not_blamed_on_its_path() {
+    let dir = TempDir::new().unwrap();
+    let utf16 = |text: &str| Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    for content in [utf16("\u{feff}data = 'pd'"), utf16("data = 'pd'"), b"# f\xfcr pd".into()] {
+        let mut command = server(dir.path(), "scheduler", "");
+        std::fs::write(dir.path().join("settings"), content).unwrap();
+        let said = refusal(command.args(["--addr", "127.0.0.1:0"]));
+        assert!(said.contains("settings is not UTF-8 text. Save it as UTF-8"), "{said}");
+    }
+}
+
+#[test]
 fn no_filter_turns_the_log_off_by_accident() {
     let good = ["info", "WARN", "txn", "raftkv::server", "tnx=debug"];
     let parts = [good, ["warning", "inf", "txn=loud", " info", "a=b=c"]].concat();

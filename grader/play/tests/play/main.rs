@@ -75,6 +75,8 @@ fn a_game_at_the_prompt_becomes_a_test() {
         &["notes.txt, whose name", "early.play, line 2: the leader", "2 of 3 scripts pass"],
     );
     check(Some(&folder.join("early.play")), "", 1, &["failed: line 2", "seen:     none"]);
+    fs::write(folder.join("latin.play"), b"heal # f\xfcr alle").unwrap();
+    check(Some(folder), "", 1, &["latin.play is not UTF-8 text", "2 of 4 scripts pass"]);
 }
 
 struct Server {
