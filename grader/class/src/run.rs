@@ -14,12 +14,13 @@ mod backend;
 mod checks;
 mod recorded;
 mod track;
+pub(crate) mod workshop;
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use grader::grading::report::progress::Progress;
 use grader::model::workspace::Workspace;
 
@@ -125,10 +126,7 @@ pub(crate) fn run_entries(
 ) -> Result<Done> {
     let Running { plan, book, say, .. } = running;
     let mine = choose(book, plan)?;
-    folders::make_scratch(&plan.place)?;
-    let _lock = File::create(plan.place.join("lock"))
-        .and_then(|file| file.lock().map(|()| file))
-        .context("the workshop cannot be locked")?;
+    let _lock = workshop::lock(plan)?;
     running.entries = mine.len();
     // The reports of a partial run also have the earlier records of the other entries.
     let is_mine = |entry: &&Entry| mine.iter().any(|own| own.id == entry.id);
@@ -161,6 +159,27 @@ pub(crate) fn run_entries(
         say(&format!("{reweighed} sums were recomputed from the recorded verdicts\n"));
     }
     Ok(Done { scores, graded, ignored: Vec::new(), same })
+}
+
+/// Checks that a run keeps all hidden seeds of the `earlier` records. Without them, code that works
+/// only for the public seeds would gain points.
+pub(crate) fn check_seeds(plan: &Plan, earlier: &Gradebook) -> Result<()> {
+    let folders = fs::read_dir(plan.out.join("submissions")).into_iter().flatten().flatten();
+    let ids = folders.filter_map(|folder| folder.file_name().into_string().ok());
+    // Records of removed entries stay on disk. Without saved decisions, no entry is listed.
+    for id in ids.filter(|id| earlier.entries.is_empty() || earlier.lists(id)) {
+        // A damaged record is graded again, so it must not stop the run here.
+        let text = fs::read(score_file(&plan.out, &id)).unwrap_or_default();
+        let Ok(score) = serde_json::from_slice::<Score>(&text) else { continue };
+        ensure!(
+            score.conditions.hidden_seeds.iter().all(|seed| plan.hidden.contains(seed)),
+            "the records in {} were graded with hidden seeds that this command lacks, so scores \
+             would change; repeat the --secret and --hidden, or the --hidden-seeds, of that run. \
+             To drop those seeds and grade everybody again, add --fresh",
+            plan.out.display()
+        );
+    }
+    Ok(())
 }
 
 /// Reweighs or flags the records with other conditions, which a partial run leaves behind. Returns
@@ -245,6 +264,7 @@ pub fn merge(out: &Path, shards: &[PathBuf]) -> Result<Vec<Score>> {
             );
         }
     }
+    folders::make_report(out)?;
     for (id, (shard, text)) in records {
         let to = score_file(out, &id);
         record::write(&to, text)?;
@@ -267,12 +287,4 @@ fn choose<'a>(book: &'a Gradebook, plan: &Plan) -> Result<Vec<&'a Entry>> {
     }
     let is_mine = |entry: &&Entry| book.turn(&entry.id) % parts as u64 == part as u64 - 1;
     Ok(book.entries.iter().filter(is_mine).collect())
-}
-
-/// Creates a folder if necessary, and sets its permissions.
-fn set_mode(folder: &Path, mode: u32) -> Result<()> {
-    use std::os::unix::fs::PermissionsExt;
-    fs::create_dir_all(folder)
-        .and_then(|()| fs::set_permissions(folder, fs::Permissions::from_mode(mode)))
-        .with_context(|| format!("{} cannot be made", folder.display()))
 }

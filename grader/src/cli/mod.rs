@@ -112,6 +112,9 @@ enum Command {
         /// Do not ask about solutions that came with this checkpoint; repeatable
         #[arg(long = "checkpoint", value_name = "STAGE")]
         checkpoints: Vec<String>,
+        /// Run the submission's code without a sandbox, with your own rights
+        #[arg(long)]
+        no_sandbox: bool,
     },
     Check(author::Check),
     /// For authors: make a starter, the workspace that students get
@@ -229,7 +232,9 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
         checkpoints: Vec::new(),
         stages: Vec::new(),
     };
-    if let Some(version) = upgrade::finish(&app.workspace)? {
+    let finished = upgrade::finish(&app.workspace)?;
+    say(&upgrade::adopt(&app.workspace)?);
+    if let Some(version) = finished {
         let complete = format!(
             "The interrupted upgrade to course {version} is now complete. The files that it has \
              replaced are in "
@@ -278,7 +283,10 @@ fn run(cli: Cli, run_tool: RunTool) -> Result<ExitCode> {
         Some(Command::Similar { options, stages, checkpoints }) => {
             run_tool(Tool::Similar(options), &App { checkpoints, stages, ..app })
         }
-        Some(Command::Viva { options, checkpoints }) => {
+        Some(Command::Viva { options, checkpoints, no_sandbox: false }) => {
+            class::viva(&app, options, &checkpoints)
+        }
+        Some(Command::Viva { options, checkpoints, no_sandbox: true }) => {
             run_tool(Tool::Viva(options), &App { checkpoints, ..app })
         }
         Some(Command::Check(check)) => run_tool(Tool::Check(check), &app),

@@ -4,19 +4,19 @@
 //! that is moved or renamed keeps both, and with them its sheets.
 
 use std::collections::BTreeMap;
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::io::Read;
-use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
 use unicode_normalization::UnicodeNormalization;
 
+use super::POINTS;
 use super::order::Student;
 use super::printed::{KEYS, RECORD, SHEETS};
-use crate::folders::is_taken;
+use crate::folders::{is_taken, make_private};
 use crate::roster::Roster;
-use crate::text::printable;
+use crate::text::{decode, printable};
 use crate::{record, seeds};
 
 const FILE: &str = "secret.txt";
@@ -35,8 +35,11 @@ impl Secret {
         if !is_taken(&path) {
             create(folder, &path)?;
         }
-        let text = fs::read(&path).with_context(|| format!("{} cannot be read", path.display()))?;
-        Secret::parse(&String::from_utf8_lossy(&text)).with_context(|| {
+        let bytes =
+            fs::read(&path).with_context(|| format!("{} cannot be read", path.display()))?;
+        let (text, is_exact) = decode(&bytes);
+        ensure!(is_exact, "{} is not UTF-8 text; save it as UTF-8", path.display());
+        Secret::parse(&text).with_context(|| {
             let path = path.display();
             format!("{path} is not the secret of an exam; give the exam a folder of its own")
         })
@@ -101,8 +104,7 @@ fn create(folder: &Path, path: &Path) -> Result<()> {
             path.display()
         );
     }
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(folder);
-    made.with_context(|| format!("{} cannot be made", folder.display()))?;
+    make_private(folder, &[FILE, SHEETS, KEYS, RECORD, POINTS])?;
 
     let mut bytes = [0; 32];
     File::open("/dev/urandom")?.read_exact(&mut bytes)?;
