@@ -9,7 +9,7 @@
 //!
 //! The grader links no project crate, so the clients are programs, too. `standalone put` and `get`
 //! send the raw calls: they build without the later projects, which may not even compile.
-//! `tinykv ctl` runs the transactions.
+//! `tinykv ctl` runs the transactions, and `tinykv dying-client` leaves two of them unfinished.
 //!
 //! A run proves little, because it tries one schedule with one fault. It earns no points.
 

@@ -34,6 +34,9 @@ const LARGE: usize = 30_000;
 /// The number of such values. Together they have half more than the size at which regions split.
 const LARGE_VALUES: usize = 54;
 
+/// The opening balance of each account.
+const BALANCE: u64 = 100;
+
 /// A run in progress.
 pub(super) struct Scene {
     pub(super) rig: Rig,
@@ -321,16 +324,17 @@ impl Cluster {
         serde_json::from_str(page).with_context(|| format!("the scheduler answered: {page}"))
     }
 
-    /// Kills the store with this id, calls `read`, and starts the store again.
+    /// Kills the store with this id and role, calls `read`, and starts the store again.
     fn fail_over(
         self,
         scene: &mut Scene,
         id: &str,
+        role: &str,
         read: impl FnOnce(&mut Scene) -> Result<()>,
     ) -> Result<Addresses> {
         let found = self.stores.iter().find(|(_, known)| known == id);
         let &(server, _) = found.with_context(|| format!("the leader's store {id} is unknown"))?;
-        scene.kill(server, ", the leader of that key's region,")?;
+        scene.kill(server, role)?;
         read(scene)?;
         scene.rig.restart(server)?;
         scene.tell("restart", &format!("store {id} runs again on its old data"), "2B.restart");
@@ -353,7 +357,7 @@ pub(super) fn regions(scene: &mut Scene) -> Result<Addresses> {
     scene.put(&pd, KEY, &value)?;
     scene.tell("write", &format!("{KEY} = {value} is in its region"), "3C.region_map, 3B.propose");
     let leader = scene.expect(&pd, &value)?;
-    cluster.fail_over(scene, &leader, |scene| {
+    cluster.fail_over(scene, &leader, ", the leader of that key's region,", |scene| {
         let store = scene.expect(&pd, &value)?;
         let what =
             format!("the scheduler names store {store} as the leader, which returns {value}");
@@ -362,28 +366,96 @@ pub(super) fn regions(scene: &mut Scene) -> Result<Addresses> {
     })
 }
 
-/// After stage 4C: a committed transaction survives the death of its leader.
+/// After stage 4C: a transfer between two regions is all or nothing, although its client dies. The
+/// first transfer also loses the store that leads its secondary.
 pub(super) fn transactions(scene: &mut Scene) -> Result<Addresses> {
     let cluster = Cluster::start(scene)?;
-    let pd = cluster.pd.clone();
-    let ctl = |scene: &mut Scene, words: &[&str]| {
-        let failure = format!("`ctl {}` did not succeed", words.join(" "));
-        let words = [&["tinykv", "ctl", "--pd", &pd], words].concat();
-        scene.rig.until(&failure, |rig| rig.call(&words))
-    };
-    let value = random().to_string();
-    ctl(scene, &["txn", "put", "alice", "100"])?;
-    ctl(scene, &["txn", "put", "alice", &value])?;
-    let holes = "3C.tso, 4B.execute, 4B.prewrite, 4B.commit, 4A.txn";
-    scene.tell("commit", &format!("two transactions set alice to 100, then to {value}"), holes);
-    // `alice` and the raw key are both in the first region. The raw key is also for `--stay`.
-    scene.put(&pd, KEY, "hello")?;
-    let leader = scene.expect(&pd, "hello")?;
-    cluster.fail_over(scene, &leader, |scene| {
-        let found = ctl(scene, &["txn", "get", "alice"])?;
-        ensure!(found == value, "alice was committed as {value}, but a read returned: {found}");
-        let what = format!("a new transaction reads alice = {value} from the new leader");
-        scene.tell("read", &what, "4A.key, 4A.seek_write, 4A.get_value");
+    let bank = Bank { pd: cluster.pd.clone() };
+    bank.open(scene)?;
+    cluster.copied(&mut scene.rig, 3)?;
+    let what = format!("alice and bob have {BALANCE} each, in two regions");
+    scene.tell("commit", &what, "3C.tso, 4B.execute, 4B.prewrite, 4B.commit, 4A.txn");
+
+    let amount = 1 + random() % (BALANCE / 2);
+    let balances = [BALANCE - amount, BALANCE + amount];
+    bank.die_in_transfer(scene, "after-commit", balances)?;
+    let what = format!("a client sends {amount} from alice to bob, commits only alice, and dies");
+    scene.tell("transfer", &what, "");
+    // The raw key is in the region of `bob`. It is also for `--stay`.
+    scene.put(&bank.pd, KEY, "hello")?;
+    let leader = scene.expect(&bank.pd, "hello")?;
+    cluster.fail_over(scene, &leader, ", the leader of bob's region,", |scene| {
+        let found = bank.expect(scene, balances)?;
+        let what = format!("a reader meets the lock on bob, and commits it: {found}");
+        scene.tell("resolve", &what, "4B.blocks, 4C.check_txn_status, 4C.resolve_lock");
+
+        bank.die_in_transfer(scene, "before-commit", [BALANCE, BALANCE])?;
+        let what = format!("a client sends the {amount} back, locks both keys, and dies");
+        scene.tell("transfer", &what, "");
+        let found = bank.expect(scene, balances)?;
+        let what = format!("a reader lets the locks expire, and rolls them back: {found}");
+        let holes = "4C.check_txn_status, 4C.rollback, 4C.resolve_lock, 4A.get_value";
+        scene.tell("resolve", &what, holes);
         Ok(())
     })
+}
+
+/// The two accounts of [`transactions`], in the cluster at this address.
+struct Bank {
+    pd: String,
+}
+
+impl Bank {
+    /// Runs a client of `tinykv` once, and returns its output.
+    fn call(&self, rig: &Rig, client: &str, words: &[&str]) -> Result<String> {
+        rig.call(&[&["tinykv", client, "--pd", &self.pd], words].concat())
+    }
+
+    fn ctl(&self, scene: &mut Scene, words: &[&str]) -> Result<String> {
+        let failure = format!("`ctl {}` did not succeed", words.join(" "));
+        scene.rig.until(&failure, |rig| self.call(rig, "ctl", words))
+    }
+
+    /// Opens both accounts, with the border of a region between them.
+    fn open(&self, scene: &mut Scene) -> Result<()> {
+        self.ctl(scene, &["split", "b"])?;
+        for account in ["alice", "bob"] {
+            self.ctl(scene, &["txn", "put", account, &BALANCE.to_string()])?;
+        }
+        Ok(())
+    }
+
+    /// Runs a client that writes these balances and dies at `moment`. Its primary is `alice`.
+    fn die_in_transfer(&self, scene: &mut Scene, moment: &str, balances: [u64; 2]) -> Result<()> {
+        let [alice, bob] = balances.map(|balance| balance.to_string());
+        scene.rig.until("a client did not get as far as its death", |rig| {
+            // These reads resolve the locks of an attempt that has failed.
+            self.call(rig, "ctl", &["txn", "get", "alice"])?;
+            self.call(rig, "ctl", &["txn", "get", "bob"])?;
+            self.call(rig, "dying-client", &[moment, "alice", &alice, "bob", &bob])
+        })?;
+        ensure!(self.is_bob_locked(scene)?, "a client has prewritten bob, but bob has no lock");
+        Ok(())
+    }
+
+    /// Reads both accounts, which must have these balances. Returns them in words.
+    fn expect(&self, scene: &mut Scene, [alice, bob]: [u64; 2]) -> Result<String> {
+        // The secondary comes first, so that its reader must ask at the primary.
+        for (account, balance) in [("bob", bob), ("alice", alice)] {
+            let found = self.ctl(scene, &["txn", "get", account])?;
+            ensure!(
+                found == balance.to_string(),
+                "{account} must have {balance} after that transfer, but a read returned: {found}"
+            );
+        }
+        ensure!(
+            !self.is_bob_locked(scene)?,
+            "a read has passed the lock on bob, which is still there"
+        );
+        Ok(format!("alice {alice}, bob {bob}"))
+    }
+
+    fn is_bob_locked(&self, scene: &mut Scene) -> Result<bool> {
+        Ok(self.ctl(scene, &["mvcc", "bob"])?.starts_with("locked"))
+    }
 }

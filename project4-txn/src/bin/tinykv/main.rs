@@ -4,6 +4,7 @@ mod bench;
 mod client;
 mod ctl;
 mod dashboard;
+mod dying_client;
 mod gc;
 mod greeting;
 mod http;
@@ -64,6 +65,9 @@ enum Command {
     Ctl(ctl::Args),
     /// Measure a running cluster
     Bench(bench::Args),
+    /// Leave a transaction unfinished, for `cargo grade try`
+    #[command(hide = true)]
+    DyingClient(dying_client::Args),
 }
 
 #[global_allocator]
@@ -111,6 +115,7 @@ fn run(command: Command) -> Result<(), AnyError> {
         Command::Ctl(args) => runtime()?.block_on(ctl::run(args)),
         // Like a store, the bench passes many small messages between tasks.
         Command::Bench(args) => block_on(bench::command(args))?,
+        Command::DyingClient(args) => runtime()?.block_on(dying_client::run(args)),
     }
 }
 

@@ -5,7 +5,7 @@
 
 use sim::failure::show;
 
-use crate::harness::protocol::{Cf, Change};
+use crate::harness::protocol::{Cf, Change, Fact, Question};
 
 /// A transaction's timestamp.
 pub type Ts = u64;
@@ -360,6 +360,21 @@ pub(crate) fn show_value(value: &[u8], rows: &[Row]) -> String {
     match sources.collect::<Vec<_>>().join(" or ").as_str() {
         "" => show(value),
         sources => format!("the long value {sources} ({} bytes)", value.len()),
+    }
+}
+
+/// The text form of the reader's answer to a question. `rows` name a long value.
+pub(crate) fn show_fact(question: Question, fact: &Fact, rows: &[Row]) -> String {
+    match fact {
+        Fact::Write(ts, bytes) => match Write::parse(bytes) {
+            Some(write) => format!("@{ts} {}", show_write(&write)),
+            None => format!("@{ts} {}", bytes.escape_ascii()),
+        },
+        Fact::Bytes(bytes) => match Lock::parse(bytes).filter(|_| question == Question::Lock) {
+            Some(lock) => show_lock(&lock),
+            None => show_value(bytes, rows),
+        },
+        fact => format!("{fact:?}"),
     }
 }
 

@@ -4,7 +4,7 @@ use serde_bytes::ByteBuf;
 use sim::failure::Outcome;
 
 use crate::harness::protocol::{Fact, Question, Txn};
-use crate::harness::rows::{Kind, Lock, Row, Write, show_value, text};
+use crate::harness::rows::{Kind, Lock, Row, Write, show_fact, text};
 use crate::harness::world::{Store, World, committed, deleted, locked, rolled_back, wrong};
 
 holes::graded_tests!(Txn);
@@ -22,18 +22,7 @@ pub(super) fn expect(
     }
     let what = format!("{question:?} of {} is wrong: {why}", text(key));
     let rows = store.blame(key);
-    Err(wrong(what, show(right, &rows), show(&seen, &rows)))
-}
-
-pub(super) fn show(fact: &Fact, rows: &[Row]) -> String {
-    match fact {
-        Fact::Write(ts, bytes) => match Write::parse(bytes) {
-            Some(write) => format!("@{ts} {}", crate::harness::rows::show_write(&write)),
-            None => format!("@{ts} {}", bytes.escape_ascii()),
-        },
-        Fact::Bytes(bytes) => show_value(bytes, rows),
-        fact => format!("{fact:?}"),
-    }
+    Err(wrong(what, show_fact(question, right, &rows), show_fact(question, &seen, &rows)))
 }
 
 pub(super) fn record(ts: u64, write: &Write) -> Fact {

@@ -105,7 +105,7 @@ fn the_page_shows_the_pause_the_recovery_and_that_nothing_was_lost() {
     assert_eq!(browser.eval(&all_read), true, "{}", browser.eval(&counts));
 }
 
-fn token_in(page: &str) -> &str {
+pub fn token_in(page: &str) -> &str {
     let (_, rest) = page.split_once("name=\"token\" content=\"").expect("the page has a token");
     &rest[..rest.find('"').expect("the token ends with a quote")]
 }

@@ -3,7 +3,7 @@
 
 mod bench;
 mod ctl;
-mod dashboard;
+pub mod dashboard;
 mod experiments;
 mod garbage;
 mod losses;

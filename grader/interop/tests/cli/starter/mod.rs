@@ -6,6 +6,7 @@
 
 mod calls;
 mod checkpoint;
+mod rewards;
 mod solving;
 mod track;
 
@@ -72,7 +73,12 @@ fn a_starter_runs_its_servers_without_extra_credit() {
     }
 
     starter.solve("4C");
-    tries(&starter, &["with transactions", NO_EXTRAS, "a new transaction reads"]);
+    tries(&starter, &["with transactions", NO_EXTRAS, "and commits it", "rolls them back"]);
+    for hole in ["4C.check_txn_status", "4C.resolve_lock", "4C.rollback"] {
+        let broken = starter.cargo(&["grade", "try"]).env("TINYKV_CUT", hole).output().unwrap();
+        assert_eq!(broken.status.code(), Some(1), "{}", said(&broken));
+        has(&said(&broken), &[" panicked:", &format!("hole {hole} ")]);
+    }
     calls::without_stage_4d(&playground(&starter));
     if all {
         stays(&starter, &["txn put"]);

@@ -11,7 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use grader::generate::cut::{Cut, cut_some};
 use grader::generate::markers;
 use grader::grading::cargo_build;
-use grader::model::course::Course;
+use grader::model::course::{Course, Stage};
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 use grader::model::{holes, manifest};
@@ -72,7 +72,15 @@ impl Starter {
     /// Fills the holes of all required stages up to this one, and no others.
     pub fn solve(&self, last: &str) {
         let end = self.course.stages.iter().position(|stage| stage.id == last).expect("a stage");
-        let stages = self.course.stages[..=end].iter().filter(|stage| !stage.extra);
+        self.fill(self.course.stages[..=end].iter().filter(|stage| !stage.extra));
+    }
+
+    /// Fills all holes, also those of the extra credit.
+    pub fn solve_all(&self) {
+        self.fill(self.course.stages.iter());
+    }
+
+    fn fill<'s>(&self, stages: impl Iterator<Item = &'s Stage>) {
         let solved: BTreeSet<&str> = stages.flat_map(|s| &s.holes).map(|h| &h.id[..]).collect();
         for path in self.solutions.keys() {
             let text = tree::text(&self.solutions, path).unwrap();
@@ -117,12 +125,17 @@ impl Starter {
         cargo
     }
 
-    /// Returns the holes that were entered since the last call.
+    /// Returns the holes that were entered since the last call of [`Starter::take_entered`].
+    pub fn entered(&self) -> BTreeSet<String> {
+        let entered = fs::read_to_string(self.root.with_file_name("entered.txt"));
+        entered.unwrap_or_default().lines().map(str::to_owned).collect()
+    }
+
+    /// Returns the holes that were entered, and forgets them.
     pub fn take_entered(&self) -> BTreeSet<String> {
-        let list = self.root.with_file_name("entered.txt");
-        let entered = fs::read_to_string(&list).unwrap_or_default();
-        fs::write(list, "").unwrap();
-        entered.lines().map(str::to_owned).collect()
+        let entered = self.entered();
+        fs::write(self.root.with_file_name("entered.txt"), "").unwrap();
+        entered
     }
 
     /// Builds a server as `cargo grade try` does, and returns its path.

@@ -306,7 +306,11 @@ impl<'w, 'a> Store<'w, 'a> {
         question: Question,
     ) -> Outcome<Result<Fact, Trouble>> {
         match self.say(Input::Ask(key.to_vec(), vec![question]))?.pop() {
-            Some(Effect::Facts(mut facts)) if facts.len() == 1 => Ok(facts.remove(0)),
+            Some(Effect::Facts(mut facts)) if facts.len() == 1 => {
+                self.recorder.reads(self.next_call, key, question, &facts[0]);
+                self.next_call += 1;
+                Ok(facts.remove(0))
+            }
             other => Err(nonsense(other.as_ref())),
         }
     }

@@ -2,10 +2,10 @@
 //! records.
 //!
 //! A client is identified by the start timestamp of its transaction. Requests that clean up for
-//! other transactions often do not name their own; they belong to client 0. The trace has no clock:
-//! each event is a step, and calls that start together are consecutive steps. Locks and records
-//! come from comparing the storage before and after an input. Reading the storage for this purpose
-//! does not count as an input of the test.
+//! other transactions often do not name their own; they belong to client 0, as do the questions to
+//! the reader of stage 4A. The trace has no clock: each event is a step, and calls that start
+//! together are consecutive steps. Locks and records come from comparing the storage before and
+//! after an input. Reading the storage for this purpose does not count as an input of the test.
 
 use std::collections::BTreeMap;
 
@@ -14,8 +14,8 @@ use proto::kvrpcpb as pb;
 use sim::trace::{Event, Trace};
 
 use super::show_error;
-use crate::harness::protocol::Trouble;
-use crate::harness::rows::{Kind, Row, text};
+use crate::harness::protocol::{Fact, Question, Trouble};
+use crate::harness::rows::{Kind, Row, show_fact, text};
 
 /// A trace under construction.
 #[derive(Debug, Default)]
@@ -93,6 +93,34 @@ impl Recorder {
             Err(trouble) => ("unknown", trouble.text.clone()),
         };
         let op = usize::try_from(number).unwrap_or_default();
+        self.line(Event::Return { op, how: how.to_owned(), text });
+    }
+
+    /// Records a question to the reader as a call with this number, and its answer.
+    pub fn reads(
+        &mut self,
+        number: u64,
+        key: &[u8],
+        question: Question,
+        answer: &Result<Fact, Trouble>,
+    ) {
+        if !self.on {
+            return;
+        }
+        let (op, key) = (usize::try_from(number).unwrap_or_default(), text(key));
+        let words = match question {
+            Question::Lock => format!("load_lock of {key}"),
+            Question::SeekWrite(ts) => format!("seek_write of {key} at {ts}"),
+            Question::SeekChange(ts) => format!("seek_change of {key} at {ts}"),
+            Question::Value(ts) => format!("get_value of {key} at {ts}"),
+            Question::Record(start) => format!("find_record of txn {start} on {key}"),
+            Question::NewestCommit => format!("newest_commit of {key}"),
+        };
+        self.line(Event::Call { op, client: 0, n: 1, txn: None, text: words, key });
+        let (how, text) = match answer {
+            Ok(fact) => ("ok", show_fact(question, fact, &[])),
+            Err(trouble) => ("never", trouble.text.clone()),
+        };
         self.line(Event::Return { op, how: how.to_owned(), text });
     }
 

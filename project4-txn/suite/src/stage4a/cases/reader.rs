@@ -9,10 +9,10 @@ use sim::failure::Outcome;
 use crate::harness::cases::keys::{Intent, KEY, LOCKS, NEIGHBOUR, OTHERS, with_lock};
 use crate::harness::cases::{Choices, Group, try_all};
 use crate::harness::model::{Key, Model};
-use crate::harness::protocol::{Cf, Change, Fact, Question, Trouble, Txn};
-use crate::harness::rows::{Kind, Row, Ts, lock_key};
+use crate::harness::protocol::{Change, Fact, Question, Trouble, Txn};
+use crate::harness::rows::{Kind, Row, Ts, show_fact};
 use crate::harness::world::{Store, World};
-use crate::stage4a::read::{record, show};
+use crate::stage4a::read::record;
 
 holes::graded_tests!(Txn);
 
@@ -255,14 +255,9 @@ fn check_all(run: &mut World, checks: &[Check<Call>], groups: &[Group<Case>]) ->
 
 fn show_answer(call: &Call) -> String {
     let rows = call.case.before.rows();
-    let show_fact = |fact: &Fact| match fact {
-        Fact::Bytes(lock) if call.case.question == Question::Lock => {
-            Row::parse(Cf::Lock, &lock_key(KEY), lock).show()
-        }
-        _ => show(fact, &rows),
-    };
+    let show = |fact: &Fact| show_fact(call.case.question, fact, &rows);
     let seen = match &call.answer {
-        Ok(fact) => show_fact(fact),
+        Ok(fact) => show(fact),
         Err(trouble) => format!("the error \"{}\"", trouble.text),
     };
     let result = match call.case.damage {
@@ -270,7 +265,7 @@ fn show_answer(call: &Call) -> String {
             format!("it returns {seen}, although this row is damaged: {}", rows[index].show())
         }
         None if call.misses_value() => format!("it returns {seen}, not an error"),
-        None => format!("it returns {seen}, not {}", show_fact(&call.right())),
+        None => format!("it returns {seen}, not {}", show(&call.right())),
     };
     if call.key().protected.is_empty() {
         result
