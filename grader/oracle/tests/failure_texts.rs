@@ -1,7 +1,17 @@
 //! The parts of a failure that the tests of the stores share: the calls, and a store's error.
+//! [`transactions`] has the failures of project 4.
 
 #[path = "../../../project2-raftkv/tests/adapters/cause.rs"]
 mod cause;
+#[path = "../../../project4-txn/tests/adapters"]
+mod project4 {
+    mod elsewhere;
+    pub mod subject;
+    mod time;
+    mod tricky;
+}
+#[path = "failure_texts/transactions.rs"]
+mod transactions;
 
 use cause::cause;
 use raftkv::Error;

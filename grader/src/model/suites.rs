@@ -35,6 +35,9 @@ use crate::model::workspace::Workspace;
 /// The beginning of the line above a graded test.
 const GRADED: &str = "// graded: ";
 
+/// The beginning of a box in which a chapter explains one of TiKV's additions.
+const ADDITIONS: &str = "<summary>What TiKV adds";
+
 /// The modules of a stage that come before its others, because their failures are easier to read.
 const SMALL: [&str; 2] = ["unit", "scripted"];
 
@@ -47,7 +50,8 @@ pub struct Found {
 }
 
 /// Adds the tests of all suites to the stages of a course, sorted by the holes that they need.
-/// Returns the tests whose stage is not in the course.
+/// Within a hole, the tests of the plain rules come before those of TiKV's additions. Returns the
+/// tests whose stage is not in the course.
 ///
 /// # Errors
 /// A source cannot be read, or a description has the wrong format. The error names the location.
@@ -56,11 +60,15 @@ pub fn add(workspace: &Workspace, course: &mut Course) -> Result<Vec<Found>> {
     let suites: BTreeSet<String> = course.stages.iter().map(|stage| stage.suite.clone()).collect();
     let order: BTreeMap<String, usize> =
         course.holes().enumerate().map(|(at, (_, hole))| (hole.id.clone(), at)).collect();
+    let additions = additions(workspace, course);
     let mut strays = Vec::new();
     for suite in suites {
         let Some(folder) = packages.get(&suite) else { continue };
         let mut tests = read(workspace, &format!("{folder}/src"))?;
-        tests.sort_by_key(|found| order.get(&found.test.after).copied().unwrap_or(usize::MAX));
+        tests.sort_by_key(|Found { test, .. }| {
+            let hole = order.get(&test.after).copied().unwrap_or(usize::MAX);
+            (hole, test.chapter.as_ref().is_some_and(|link| additions.contains(link)))
+        });
         for found in tests {
             let stage = course.stages.iter_mut().find(|s| s.id == found.stage && s.suite == suite);
             match stage {
@@ -76,6 +84,22 @@ pub fn add(workspace: &Workspace, course: &mut Course) -> Result<Vec<Found>> {
         }
     }
     Ok(strays)
+}
+
+/// Returns the links into the chapters' boxes "What TiKV adds", as `CHAPTER#ANCHOR`.
+fn additions(workspace: &Workspace, course: &Course) -> BTreeSet<String> {
+    let chapters: BTreeSet<&String> = course.stages.iter().map(|stage| &stage.chapter).collect();
+    let mut links = BTreeSet::new();
+    for chapter in chapters {
+        // A submission needs no book, and the order of its tests changes no points.
+        let page = workspace.read(&format!("docs/src/{chapter}")).unwrap_or_default();
+        for rest in page.split(ADDITIONS).skip(1) {
+            let content = rest.split_once("</details>").map_or(rest, |(content, _)| content);
+            let anchors = content.split("<a id=\"").skip(1).filter_map(|tag| tag.split_once('"'));
+            links.extend(anchors.map(|(anchor, _)| format!("{chapter}#{anchor}")));
+        }
+    }
+    links
 }
 
 /// Returns the tests in a source folder, in the order in which the suite runs them.

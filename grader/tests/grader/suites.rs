@@ -66,6 +66,26 @@ fn a_course_has_the_tests_of_its_suites() {
 }
 
 #[test]
+fn the_tests_of_a_plain_rule_come_before_those_of_an_addition() {
+    let course = Course::toy("suites-additions");
+    let tests = [("addition", "put", "boxed"), ("plain", "put", "open"), ("later", "get", "open")];
+    let tests = tests.map(|(name, hole, anchor)| {
+        format!(
+            "// graded: 1 after 1.{hole}, chapter-1.md#{anchor}\n/// A rule.\nfn {name}() {{}}\n"
+        )
+    });
+    course.write(SUITE, &tests.concat());
+    course.append(
+        "docs/src/chapter-1.md",
+        "<details>\n<summary>What TiKV adds: more</summary>\n<a id=\"boxed\"></a>\n</details>\n\
+         <a id=\"open\"></a>\n",
+    );
+    let listed = course.grade(&["list", "1"]).out;
+    let place = |name: &str| listed.find(&format!("more::{name}")).expect(&listed);
+    assert!(place("plain") < place("addition") && place("addition") < place("later"), "{listed}");
+}
+
+#[test]
 fn a_malformed_line_is_reported() {
     for (line, wrong) in [
         ("// graded: 1.get", "the hole is missing"),

@@ -8,6 +8,10 @@ use super::{Table, open};
 use crate::Result;
 use crate::keys::KeyRange;
 
+/// The message of the panic of a cursor that is read too early or too late.
+const NOT_ON_A_PAIR: &str =
+    "the cursor is not on a pair: read it only after `advance` or `seek` has returned true";
+
 /// The direction of a cursor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Direction {
@@ -83,8 +87,9 @@ impl Cursor {
     /// # Panics
     /// If the last [`Cursor::advance`] or [`Cursor::seek`] did not return true.
     #[inline]
+    #[track_caller]
     pub fn key(&self) -> &[u8] {
-        self.current_pair.as_ref().expect("the cursor is on a pair").0.value()
+        self.current_pair.as_ref().expect(NOT_ON_A_PAIR).0.value()
     }
 
     /// Returns the value at the cursor's position.
@@ -92,8 +97,9 @@ impl Cursor {
     /// # Panics
     /// See [`Cursor::key`].
     #[inline]
+    #[track_caller]
     pub fn value(&self) -> &[u8] {
-        self.current_pair.as_ref().expect("the cursor is on a pair").1.value()
+        self.current_pair.as_ref().expect(NOT_ON_A_PAIR).1.value()
     }
 }
 

@@ -140,10 +140,13 @@ impl MemCursor {
         matches!(self.at, At::Pair(..))
     }
 
+    #[track_caller]
     fn pair(&self) -> (&[u8], &[u8]) {
         match &self.at {
             At::Pair(key, value) => (key, value),
-            At::Before | At::Beyond => panic!("the cursor is not on a pair"),
+            At::Before | At::Beyond => panic!(
+                "the cursor is not on a pair: read it only after `advance` or `seek` has returned true"
+            ),
         }
     }
 }

@@ -150,13 +150,15 @@ pub trait Cursor: Send {
     /// Returns the key at the cursor's position.
     ///
     /// # Panics
-    /// If the last move did not return true.
+    /// At the caller's line, if the last move did not return true.
+    #[track_caller]
     fn key(&self) -> &[u8];
 
     /// Returns the value at the cursor's position.
     ///
     /// # Panics
-    /// If the last move did not return true.
+    /// See [`Cursor::key`].
+    #[track_caller]
     fn value(&self) -> &[u8];
 }
 

@@ -174,6 +174,7 @@ impl<S: Storage> RaftLog<S> {
     }
 
     /// Appends a leader's own entry.
+    #[track_caller]
     pub(crate) fn append(&mut self, entry: Entry) {
         debug_assert!(entry.index == self.last_index() + 1, "a leader only appends");
         self.unstable.entries.push(entry);
@@ -274,6 +275,7 @@ impl<S: Storage> RaftLog<S> {
 
     /// Moves `committed` forward. A smaller index is ignored: it comes from a late message, or from
     /// a new leader that does not know the commit index yet. Returns whether `committed` has moved.
+    #[track_caller]
     pub(crate) fn commit_to(&mut self, index: u64) -> bool {
         debug_assert!(index <= self.last_index(), "a log cannot be committed beyond its end");
         let forward = index > self.committed;
@@ -350,6 +352,7 @@ impl<S: Storage> RaftLog<S> {
     }
 
     /// Records that the application has applied all entries up to `index`.
+    #[track_caller]
     pub fn applied_to(&mut self, index: u64) {
         assert!(
             index <= self.committed,

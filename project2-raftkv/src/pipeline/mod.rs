@@ -150,6 +150,7 @@ impl<O, J, E: From<LogWrite> + From<KvWrite> + From<J>> Pipeline<'_, O, J, E> {
     ///
     /// # Panics
     /// If another commit is in progress.
+    #[track_caller]
     pub fn commit(&mut self) {
         assert!(self.committing.is_none(), "only one commit of the data may be in progress");
         if self.lazy && self.resting.batching.can_wait(self.data) && !self.resting.is_urgent() {

@@ -92,6 +92,7 @@ impl Write {
     }
 
     /// Encodes the record as TiKV does.
+    #[track_caller]
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut out = vec![self.kind.letter()];
         put_var(&mut out, self.start_ts.get());

@@ -42,7 +42,7 @@ impl Command {
 /// A model of a store with one thread and no disk.
 ///
 /// It does not follow the store's implementation. A key has a lock, its commits and its rollbacks.
-#[derive(Default)]
+#[derive(Default, Clone)]
 pub(crate) struct Model {
     keys: BTreeMap<Vec<u8>, Key>,
 }
@@ -131,7 +131,8 @@ impl Model {
         self.keys.keys().map(Vec::as_slice)
     }
 
-    fn key(&mut self, key: &[u8]) -> &mut Key {
+    /// Returns the state of a key, to change it.
+    pub(crate) fn key(&mut self, key: &[u8]) -> &mut Key {
         self.keys.entry(key.to_vec()).or_default()
     }
 

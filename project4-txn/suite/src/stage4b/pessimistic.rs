@@ -349,7 +349,7 @@ fn a_pessimistic_rollback_leaves_no_record(run: &mut World) -> Outcome {
     expect_ok("a new lock on the key", &store.call(&lock(10, 22, &[b"k"]))?.errors)
 }
 
-// graded: 4B after 4B.execute, chapter-4b.md#prewrite
+// graded: 4B after 4B.execute, chapter-4b.md#pessimistic-transactions
 /// A heartbeat extends the time to live of the primary's lock and never shortens it.
 ///
 /// Without a lock, it returns an error.

@@ -44,7 +44,7 @@ fn commits_at(store: &mut Store, what: &str, request: &CommitRequest, right: Ts)
     Err(wrong(format!("{what} returns the wrong timestamp"), right, response.commit_version))
 }
 
-// graded: 4B after 4B.execute, since 0.1.4, chapter-4b.md#late-and-double
+// graded: 4B after 4B.execute, since 0.1.4, chapter-4b.md#pessimistic-transactions
 /// A pessimistic prewrite that arrives after its own commit succeeds and changes nothing.
 fn a_late_pessimistic_prewrite_changes_nothing(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;

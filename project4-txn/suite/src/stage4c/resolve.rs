@@ -206,7 +206,7 @@ fn racing_resolvers_and_owners_reach_the_same_outcome(run: &mut World) -> Outcom
     Ok(())
 }
 
-// graded: 4C after 4C.resolve_lock, chapter-4c.md#given-code-around-your-holes
+// graded: 4C after 4C.resolve_lock, chapter-4c.md#given-additions
 /// `KvScanLock` returns the locks of a range in key order, at most `limit` of them.
 ///
 /// It lists only locks whose owners started at or before `max_version`. A `limit` of 0 means no

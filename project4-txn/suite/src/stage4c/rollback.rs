@@ -311,7 +311,7 @@ fn either_a_commit_or_a_racing_rollback_wins(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4C after 4C.async_fate, chapter-4c.md#given-code-around-your-holes
+// graded: 4C after 4C.async_fate, chapter-4c.md#given-additions
 /// `KvCleanup` never rolls back a live transaction.
 ///
 /// Older clients send this request for a primary key. With a `current_ts` of 0, every lock counts

@@ -21,10 +21,14 @@ fn shown(response: &ScanResponse) -> Vec<String> {
 }
 
 fn expect(store: &mut Store, request: &ScanRequest, right: &[&str], why: &str) -> Outcome {
-    let seen = shown(&store.call(request)?);
+    let response = store.call(request)?;
+    let seen = shown(&response);
     if seen == right {
         return Ok(());
     }
+    // The test's own reason is about the expected keys, and would hide this mistake.
+    let repeats = response.pairs.windows(2).any(|pairs| pairs[0].key == pairs[1].key);
+    let why = if repeats { "it returns a key twice" } else { why };
     let first = first_wrong_key(&store.rows()?, right, &seen, request.reverse);
     let place = first.map_or(String::new(), |key| {
         store.blame(&key);
@@ -157,6 +161,22 @@ fn a_scan_skips_rollback_and_lock_records(run: &mut World) -> Outcome {
     expect(&mut store, &scan(b"", 9, 30), &["a=1", "b=2", "d=4"], why)
 }
 
+// graded: 4C after 4C.scan, since 0.1.27, chapter-4c.md#scans
+/// A reverse scan returns each key once, from the largest to the smallest.
+///
+/// Hint: a reverse cursor seeks to the last row at or before its target. Which engine key sorts
+/// before all versions of a key?
+fn a_reverse_scan_returns_each_key_once(run: &mut World) -> Outcome {
+    let mut store = Store::in_memory(run)?;
+    store.load([
+        committed(b"a", 5, 10, b"1"),
+        committed(b"b", 5, 10, b"old"),
+        committed(b"b", 15, 20, b"2"),
+    ])?;
+    let request = ScanRequest { reverse: true, ..scan(b"", 4, 30) };
+    expect(&mut store, &request, &["b=2", "a=1"], "it has no bounds, and both keys have a value")
+}
+
 // graded: 4C after 4C.scan, chapter-4c.md#scans
 /// A reverse scan starts below `start_key` and ends with `end_key`.
 ///
@@ -242,7 +262,7 @@ fn a_scan_continues_after_a_key_without_records(run: &mut World) -> Outcome {
     expect(&mut store, &scan(b"", 9, 30), &["b=v"], "a has only a lock of 40")
 }
 
-// graded: 4C after 4C.scan, chapter-4c.md#given-code-around-your-holes
+// graded: 4C after 4C.scan, chapter-4c.md#given-additions
 /// A scan with `key_only` returns the same keys without their values.
 fn keys_only_leaves_the_values_out(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
@@ -318,7 +338,7 @@ fn a_scan_ignores_the_same_locks_as_a_read(run: &mut World) -> Outcome {
     expect(&mut store, &request, &["k=old"], "20 is in the client's resolved_locks")
 }
 
-// graded: 4C after 4C.scan, since 0.1.1, chapter-4c.md#given-code-around-your-holes
+// graded: 4C after 4C.scan, since 0.1.1, chapter-4c.md#given-additions
 /// A scan returns the value in a lock if the client knows that its owner is committed.
 ///
 /// The client names such transactions in `committed_locks`. If the lock deletes its key, the key is

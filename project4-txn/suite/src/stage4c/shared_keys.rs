@@ -60,7 +60,7 @@ fn a_late_rollback_finds_a_commit_below_newer_records(run: &mut World) -> Outcom
     expect_rows(&mut store, what, &there)
 }
 
-// graded: 4C after 4C.rollback, since 0.1.4, chapter-4c.md#rollback
+// graded: 4C after 4C.rollback, since 0.1.4, chapter-4c.md#rollbacks-that-overlap
 /// A rollback removes its own async-commit lock, and does not write it back.
 ///
 /// Hint: the argument `other` of `put_rollback` is only for the lock of another transaction.

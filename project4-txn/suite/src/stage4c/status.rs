@@ -342,7 +342,7 @@ fn a_reader_can_push_min_commit_ts(run: &mut World) -> Outcome {
     Ok(())
 }
 
-// graded: 4C after 4C.check_txn_status, since 0.1.1, chapter-4c.md#given-code-around-your-holes
+// graded: 4C after 4C.check_txn_status, since 0.1.1, chapter-4c.md#given-additions
 /// The action is `MinCommitTSPushed` whenever the caller may ignore the lock.
 ///
 /// The caller may do so if the lock's `min_commit_ts` is already above the caller's timestamp. So
@@ -410,7 +410,7 @@ fn the_primary_is_verified_only_on_request(run: &mut World) -> Outcome {
     expect(&mut store, &check(b"s", START, ms(2_000)), (0, TTL, Action::NoAction), why).map(drop)
 }
 
-// graded: 4C after 4C.check_txn_status, since 0.1.1, chapter-4c.md#given-code-around-your-holes
+// graded: 4C after 4C.check_txn_status, since 0.1.1, chapter-4c.md#given-additions
 /// A pessimistic lock that names another primary is removed, and does not decide the status.
 ///
 /// A pessimistic transaction can change its primary until it prewrites. The caller has found a

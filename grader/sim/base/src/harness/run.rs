@@ -128,6 +128,11 @@ impl<'a, P: Protocol> Run<'a, P> {
         self.state = lines;
     }
 
+    /// Returns the lines of [`Run::describe_state`].
+    pub fn state(&self) -> &[String] {
+        &self.state
+    }
+
     /// Returns true if worlds should record their traces, not only hashes.
     pub fn recording(&self) -> bool {
         self.record

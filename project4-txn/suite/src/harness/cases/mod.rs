@@ -5,6 +5,10 @@
 //! checks of the test. They see the store before and after it as a [`Model`], so a rollback is a
 //! rollback to them, whether it has its own record or is a flag of a commit.
 //!
+//! A failure quotes the first check that is broken. So a check tests only its own sentence, and the
+//! plain rule comes before its details. The failure also shows one [`Expected`] result, which judges
+//! nothing, because a contract may leave choices.
+//!
 //! - [`keys`] has the dimensions of a key's state, which most tests share.
 //! - [`choices`] combines the dimensions, and simplifies a case that fails.
 //!
@@ -13,12 +17,12 @@
 mod choices;
 pub(crate) mod keys;
 
-use proto::kvrpcpb::LockInfo;
+use proto::kvrpcpb::{CommitTsExpired, KeyError, LockInfo};
 use sim::contract::{Check, Checks};
 use sim::failure::Outcome;
 
 use crate::harness::model::{Key, Model};
-use crate::harness::rows::{Kind, Lock, Row};
+use crate::harness::rows::{Kind, Lock, Row, Ts, text};
 use crate::harness::world::{Brief, Responds, Store, World};
 
 pub(crate) use choices::{Choices, Group, try_all};
@@ -87,63 +91,147 @@ pub(crate) fn describes(info: &LockInfo, key: &[u8], lock: &Lock) -> bool {
     info.key == key && is_owner && info.lock_ttl == lock.ttl && info.use_async_commit == is_async
 }
 
+/// Returns what a client needs to resolve this lock of `key`.
+pub(crate) fn lock_info(key: &[u8], lock: &Lock) -> LockInfo {
+    LockInfo {
+        key: key.to_vec().into(),
+        lock_version: lock.start,
+        primary_lock: lock.primary.clone().into(),
+        lock_ttl: lock.ttl,
+        use_async_commit: lock.secondaries.is_some(),
+        ..Default::default()
+    }
+}
+
+/// Returns the error for a request that meets this lock of `key`.
+pub(crate) fn locked_error(key: &[u8], lock: &Lock) -> KeyError {
+    KeyError { locked: Some(lock_info(key, lock)), ..Default::default() }
+}
+
+/// Returns the error for a commit at `at`, which is below the `min_commit_ts` of the key's lock.
+pub(crate) fn commit_ts_expired(name: &[u8], key: &Key, at: Ts) -> KeyError {
+    let expired = key.lock.as_ref().map(|lock| CommitTsExpired {
+        start_ts: lock.start,
+        attempted_commit_ts: at,
+        key: name.to_vec().into(),
+        min_commit_ts: lock.min_commit,
+    });
+    KeyError { commit_ts_expired: expired, ..Default::default() }
+}
+
+/// A response that keeps a contract, and the store after it.
+pub(crate) type Expected<Q> = (<Q as Responds>::Response, Model);
+
+/// The checks of one test, and the function that computes a result which keeps them.
+pub(crate) struct Contract<'c, Q: Responds> {
+    sentences: &'c [Check<Call<Q>>],
+    checks: Checks<'c, Call<Q>>,
+    /// It reads only the request of a call, and the store before it.
+    expected: fn(&Call<Q>) -> Expected<Q>,
+}
+
+impl<'c, Q: Responds<Response: Brief>> Contract<'c, Q> {
+    pub fn new(sentences: &'c [Check<Call<Q>>], expected: fn(&Call<Q>) -> Expected<Q>) -> Self {
+        Contract { sentences, checks: Checks::new(sentences), expected }
+    }
+
+    /// Runs one case in a store, whatever that has held before.
+    ///
+    /// # Errors
+    /// The first sentence that a call breaks.
+    pub fn check(&mut self, store: &mut Store, case: Case<Q>) -> Outcome {
+        let Case { mut before, mut request, has_regions } = case;
+        let is_read = matches!(Q::METHOD, "KvGet" | "KvScan");
+        store.reload(&before.rows())?;
+        if has_regions {
+            store.become_replica()?;
+        }
+        for is_repeated in [false, true] {
+            let response =
+                store.call(&request).inspect_err(|_| store.show_before(before.rows()))?;
+            let after = if is_read { Model::default() } else { Model::of(store.rows()?) };
+            let call = Call { before, request, response, after };
+            if !is_repeated {
+                self.assert_expected_is_right(&call);
+            }
+            let result = || {
+                let answer = call.response.brief();
+                if is_read {
+                    answer
+                } else {
+                    format!("{answer}; {}", show_change(&call.before, &call.after))
+                }
+            };
+            if let Err(failure) = self.checks.judge(&call, result) {
+                store.show_before(call.before.rows());
+                store.show_expected(self.describe_expected(&call, is_read));
+                return Err(failure);
+            }
+            if is_read || call.changes_nothing() {
+                break;
+            }
+            (before, request) = (call.after, call.request);
+        }
+        Ok(())
+    }
+
+    /// Ends a test that has run this many cases; see [`Checks::finish`].
+    pub fn finish(self, cases: usize) -> Outcome {
+        self.checks.finish(cases)
+    }
+
+    /// The first call of a case does not depend on the student's code, so only an author can see
+    /// this panic.
+    fn assert_expected_is_right(&self, call: &Call<Q>) {
+        let (response, after) = (self.expected)(call);
+        let right =
+            Call { before: call.before.clone(), request: call.request.clone(), response, after };
+        let verdict = Checks::new(self.sentences).judge(&right, || right.response.brief());
+        assert!(verdict.is_ok(), "the expected result of {:?} is wrong: {verdict:?}", call.request);
+    }
+
+    fn describe_expected(&self, call: &Call<Q>, is_read: bool) -> String {
+        let (response, after) = (self.expected)(call);
+        let mut parts = vec![response.brief()];
+        let old = call.before.rows();
+        for name in after.names().filter(|name| after.at(name) != call.before.at(name)) {
+            let rows = show_new_rows(&old, &after.at(name).rows(name));
+            parts.push(format!("{} then has {rows}", text(name)));
+        }
+        if parts.len() == 1 && !is_read {
+            parts.push("no row changes".into());
+        }
+        parts.join("; ")
+    }
+}
+
 /// Runs the cases of all groups, and applies the checks to each call.
 ///
 /// # Errors
 /// The sentence that the simplest failing case breaks, or one that never applied.
 pub(crate) fn check_all<Q: Responds<Response: Brief>>(
     run: &mut World,
-    checks: &[Check<Call<Q>>],
+    mut contract: Contract<Q>,
     groups: &[Group<Case<Q>>],
 ) -> Outcome {
     let mut store = Store::in_memory(run)?;
-    let mut checks = Checks::new(checks);
-    let count = try_all(groups, &mut |case| check_case(&mut store, &mut checks, case))?;
-    checks.finish(count)
-}
-
-/// Runs one case in a store, whatever that has held before.
-///
-/// # Errors
-/// The first sentence that a call breaks.
-pub(crate) fn check_case<Q: Responds<Response: Brief>>(
-    store: &mut Store,
-    checks: &mut Checks<Call<Q>>,
-    Case { mut before, mut request, has_regions }: Case<Q>,
-) -> Outcome {
-    let is_read = matches!(Q::METHOD, "KvGet" | "KvScan");
-    store.reload(&before.rows())?;
-    if has_regions {
-        store.become_replica()?;
-    }
-    for _ in 0..2 {
-        let response = store.call(&request).inspect_err(|_| store.show_before(before.rows()))?;
-        let after = if is_read { Model::default() } else { Model::of(store.rows()?) };
-        let call = Call { before, request, response, after };
-        let result = || {
-            let answer = call.response.brief();
-            if is_read {
-                answer
-            } else {
-                format!("{answer}; {}", show_change(&call.before, &call.after))
-            }
-        };
-        checks.judge(&call, result).inspect_err(|_| store.show_before(call.before.rows()))?;
-        if is_read || call.changes_nothing() {
-            break;
-        }
-        (before, request) = (call.after, call.request);
-    }
-    Ok(())
+    let count = try_all(groups, &mut |case| contract.check(&mut store, case))?;
+    contract.finish(count)
 }
 
 /// Returns the text form of the rows after a call.
 pub(crate) fn show_change(before: &Model, after: &Model) -> String {
     let (old, rows) = (before.rows(), after.rows());
     if old == rows {
-        return "no row has changed".into();
+        "no row has changed".into()
+    } else {
+        format!("the store holds {}", show_new_rows(&old, &rows))
     }
-    // Only these tests look at the mark of a rollback, so the usual text form leaves it out.
+}
+
+/// Only these tests look at the mark of a rollback, so the usual text form leaves it out. This one
+/// has it, unless the record is among the `old` rows.
+fn show_new_rows(old: &[Row], rows: &[Row]) -> String {
     let show = |row: &Row| match row {
         Row::Write(_, _, write) if write.kind == Kind::Rollback && !old.contains(row) => {
             let mark = if write.value.is_some() { "protected" } else { "not protected" };
@@ -151,8 +239,8 @@ pub(crate) fn show_change(before: &Model, after: &Model) -> String {
         }
         _ => row.show(),
     };
-    match rows.iter().map(show).collect::<Vec<_>>().join(" | ").as_str() {
-        "" => "the store is empty".into(),
-        rows => format!("the store holds {rows}"),
+    if rows.is_empty() {
+        return "no rows".into();
     }
+    rows.iter().map(show).collect::<Vec<_>>().join(" | ")
 }

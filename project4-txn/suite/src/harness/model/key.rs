@@ -98,7 +98,7 @@ impl Key {
         is_dead.then(|| Write { value, ..Write::new(Kind::Rollback, at) })
     }
 
-    pub(super) fn rows(&self, name: &[u8]) -> Vec<Row> {
+    pub fn rows(&self, name: &[u8]) -> Vec<Row> {
         let mut rows = Vec::new();
         rows.extend(self.lock.clone().map(|lock| Row::Lock(name.to_vec(), lock)));
         let times: BTreeSet<Ts> = self.commits.keys().chain(&self.dead).copied().collect();

@@ -9,6 +9,7 @@ use std::mem::discriminant;
 use prost::bytes::Bytes;
 
 use super::calls::fields;
+use super::ms;
 use crate::harness::protocol::{Input, Question};
 use crate::harness::rows::{Row, show_rows, text};
 
@@ -35,6 +36,9 @@ const UNSET_ENUMS: [&str; 7] = [
     "wake_up_mode: WakeUpModeNormal,",
 ];
 
+/// The timestamps between which a store measures a time to live, in a request with a `current_ts`.
+const TIMES: [&str; 4] = ["lock_ts", "start_version", "caller_start_ts", "current_ts"];
+
 /// A call, or several at the same instant.
 pub(super) struct LastCall {
     asked: Asked,
@@ -44,6 +48,8 @@ pub(super) struct LastCall {
     pub after: Option<Vec<Row>>,
     /// The first key with a wrong result, if the test knows it.
     pub wrong_key: Option<Vec<u8>>,
+    /// A right result, if the failure's own facts have none.
+    pub expected: Option<String>,
 }
 
 enum Asked {
@@ -61,10 +67,11 @@ impl LastCall {
             ),
             _ => return None,
         };
-        Some(LastCall { asked, before: None, after: None, wrong_key: None })
+        Some(LastCall { asked, before: None, after: None, wrong_key: None, expected: None })
     }
 
-    /// Returns the facts: each call, and the rows. Of many rows, only the calls' keys count.
+    /// Returns the facts: the expected result, each call, and the rows. Of many rows, only the
+    /// calls' keys count.
     pub fn facts(self) -> Vec<String> {
         let label = if self.before.is_some() { "before:" } else { "rows:" };
         let (mut rows, wrong_key) = (self.before.or(self.after), self.wrong_key.as_deref());
@@ -97,7 +104,9 @@ impl LastCall {
             }
         };
         let rows = rows.map(|rows| format!("{label:10}{}", show_deciding(&rows, wrong_key)));
-        calls.iter().map(|call| format!("call:     {call}")).chain(rows).collect()
+        let expected = self.expected.map(|result| format!("expected: {result}"));
+        let calls = calls.iter().map(|call| format!("call:     {call}"));
+        expected.into_iter().chain(calls).chain(rows).collect()
     }
 }
 
@@ -133,10 +142,23 @@ fn one_line(fields: &str) -> String {
         Some((at, _)) => format!("{}...\",", &line[..at]),
         None => line.to_owned(),
     };
-    let lines: Vec<String> = fields.lines().map(str::trim).filter(is_set).map(shortened).collect();
+    let mut lines: Vec<String> =
+        fields.lines().map(str::trim).filter(is_set).map(shortened).collect();
+    if fields.contains("current_ts: ") {
+        lines = lines.into_iter().map(|line| with_milliseconds(&line).unwrap_or(line)).collect();
+    }
     let shorter =
         [(" b\"", " \""), ("[ ", "["), ("( ", "("), (", ]", "]"), (", )", ")"), (", }", " }")];
     let line =
         shorter.iter().fold(lines.join(" "), |line, (long, short)| line.replace(long, short));
     super::calls::short(&line)
+}
+
+/// Adds the milliseconds to a field among the [`TIMES`], as in `current_ts: 786694144 (3001 ms),`.
+fn with_milliseconds(field: &str) -> Option<String> {
+    let (name, value) = field.strip_suffix(',')?.split_once(": ")?;
+    match value.parse().ok().filter(|_| TIMES.contains(&name))? {
+        u64::MAX => Some(format!("{name}: u64::MAX,")),
+        ts => Some(format!("{name}: {ts} ({} ms),", ts / ms(1))),
+    }
 }

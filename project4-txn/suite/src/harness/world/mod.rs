@@ -208,6 +208,13 @@ impl<'w, 'a> Store<'w, 'a> {
         }
     }
 
+    /// Makes a failure show this result of the last call as the expected one.
+    pub(crate) fn show_expected(&mut self, result: String) {
+        if let Some(call) = &mut self.last_call {
+            call.expected = Some(result);
+        }
+    }
+
     /// Reads the rows before each call from now on, so that a failure can show them.
     pub(crate) fn watch_rows(&mut self) {
         self.watches_rows = true;

@@ -1,7 +1,7 @@
 //! A commit depends on the lock and the records of each key, on the order of its keys, and on its
 //! timestamp.
 
-use proto::kvrpcpb::{CommitRequest, KeyError};
+use proto::kvrpcpb::{CommitRequest, CommitResponse, KeyError, TxnLockNotFound};
 use sim::contract::Check;
 use sim::failure::Outcome;
 
@@ -9,10 +9,12 @@ use crate::harness::cases::keys::{
     COMMIT, KEY, NEIGHBOUR, OTHERS, START, add_noted_rollbacks, any_state, named_keys,
     other_records, own_lock, own_record, with_lock,
 };
-use crate::harness::cases::{self, Case, Choices, Group, check_all};
+use crate::harness::cases::{
+    self, Case, Choices, Contract, Expected, Group, check_all, commit_ts_expired,
+};
 use crate::harness::model::Key;
 use crate::harness::protocol::Txn;
-use crate::harness::rows::{Kind, Ts};
+use crate::harness::rows::{Kind, Ts, text};
 use crate::harness::world::{World, commit};
 
 holes::graded_tests!(Txn);
@@ -72,7 +74,12 @@ fn all_locks(call: &Call, rule: fn(&Key, &Key) -> bool) -> Option<bool> {
     })
 }
 
-const CHECKS: [Check<Call>; 9] = [
+/// Returns the timestamp, the kind and the transaction of each commit.
+fn records(key: &Key) -> Vec<(Ts, Kind, Ts)> {
+    key.commits.iter().map(|(at, write)| (*at, write.kind, write.start)).collect()
+}
+
+const CHECKS: [Check<Call>; 11] = [
     Check::new("4B.commit", "`abort`, if `commit_version` is not above `start_version`.", |call| {
         let is_abort = call.response.error.as_ref().is_some_and(|error| !error.abort.is_empty());
         is_too_early(call).then_some(is_abort)
@@ -92,13 +99,18 @@ const CHECKS: [Check<Call>; 9] = [
          has neither a commit record nor a lock here. A pessimistic lock does not count.",
         |call| first_bad_key(call).map(|bad| reports(call, bad)),
     ),
+    Check::new("4B.commit", "Commits one key at `commit_ts`", |call| {
+        all_locks(call, |right, seen| seen.own_commit(START) == right.own_commit(START))
+    }),
+    Check::new("4B.commit", "Replaces a lock with its commit record.", |call| {
+        all_locks(call, |right, seen| seen.lock.is_none() && records(seen) == records(right))
+    }),
     Check::new(
         "4B.commit",
-        "Replaces a lock with its commit record. A short value moves into the record. A long value \
-         is already in `default`.",
+        "A short value moves into the record. A long value is already in `default`.",
         |call| {
             all_locks(call, |right, seen| {
-                seen.lock.is_none() && seen.commits == right.commits && seen.values == right.values
+                seen.commits == right.commits && seen.values == right.values
             })
         },
     ),
@@ -138,6 +150,28 @@ const CHECKS: [Check<Call>; 9] = [
     }),
 ];
 
+fn expected(call: &Call) -> Expected<CommitRequest> {
+    let (at, mut after) = (call.request.commit_version, call.before.clone());
+    let mut error = KeyError::default();
+    match first_bad_key(call) {
+        Some((name, key)) if has_nothing_to_commit(key) => {
+            error.retryable = format!("no lock on {}", text(name));
+            error.txn_lock_not_found = Some(TxnLockNotFound { key: name.to_vec().into() });
+        }
+        Some((name, key)) => error = commit_ts_expired(name, key, at),
+        None if is_too_early(call) => error.abort = "the commit is not after the start".into(),
+        None => {
+            let mut response = CommitResponse { commit_version: at, ..Default::default() };
+            for name in &call.request.keys {
+                after.key(name).commit(START, at);
+                response.commit_version = after.at(name).own_commit(START).unwrap_or(at);
+            }
+            return (response, after);
+        }
+    }
+    (CommitResponse { error: Some(error), ..Default::default() }, after)
+}
+
 fn locked(choices: &mut Choices) -> Case<CommitRequest> {
     let mut key = own_lock(choices);
     let min_commit = choices.of(&[0, COMMIT - 1, COMMIT, COMMIT + 1]);
@@ -154,8 +188,8 @@ fn locked(choices: &mut Choices) -> Case<CommitRequest> {
 }
 
 /// Returns a commit of a key with these records, on which the transaction has no lock.
-fn unlocked(choices: &mut Choices, records: fn(&mut Choices) -> Key) -> Case<CommitRequest> {
-    let key = records(choices);
+fn unlocked(choices: &mut Choices, history: fn(&mut Choices) -> Key) -> Case<CommitRequest> {
+    let key = history(choices);
     let key = with_lock(choices, key, &OTHERS);
     let at = choices.of(&[COMMIT, 25, 45]).max(key.own_commit(START).unwrap_or_default());
     Case::new(key, commit(START, at, &[KEY]))
@@ -197,5 +231,5 @@ fn every_small_commit_keeps_the_contracts(run: &mut World) -> Outcome {
         Group::Pairs(|choices| several_keys(choices, &[START, START - 1, 0])),
         Group::Pairs(no_keys),
     ];
-    check_all(run, &CHECKS, &groups)
+    check_all(run, Contract::new(&CHECKS, expected), &groups)
 }

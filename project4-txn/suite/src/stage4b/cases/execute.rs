@@ -80,7 +80,7 @@ const CHECKS: [Check<Call>; 5] = [
     Check::new(
         "4B.execute",
         "A successful write wakes the requests that wait for the changed locks, and removes the \
-         memory locks of these keys. A failed write does neither.",
+         memory locks of these keys. ... A failed write does neither.",
         |call| call.releases_awaited_key().then_some(call.is_woken == call.case.fault.is_none()),
     ),
     Check::new(
@@ -220,6 +220,24 @@ fn show_call(call: &Call) -> String {
     parts.join("; ")
 }
 
+fn show_expected(call: &Call) -> String {
+    let mut result = match call.case.fault {
+        _ if !call.has_changes() => "it succeeds without a write",
+        None => "it succeeds, and all its changes are written",
+        Some(Fault::WriteLost) => "it fails, and no row changes",
+        Some(_) => "it fails, although all its changes are written",
+    }
+    .to_owned();
+    if call.releases_awaited_key() {
+        result += if call.case.fault.is_none() {
+            "; the request is woken"
+        } else {
+            "; the request waits"
+        };
+    }
+    result
+}
+
 /// The number of racing requests for a common key that have succeeded.
 struct Winners(usize);
 
@@ -273,13 +291,15 @@ fn every_small_command_keeps_the_contract(run: &mut World) -> Outcome {
     let mut checks = Checks::new(&CHECKS);
     let count = try_all(&[Group::Triples(any_command)], &mut |case| {
         let call = run_command(&mut store, case)?;
-        checks.judge(&call, || show_call(&call))
+        let verdict = checks.judge(&call, || show_call(&call));
+        verdict.inspect_err(|_| store.show_expected(show_expected(&call)))
     })?;
     checks.finish(count)?;
     let mut checks = Checks::new(&RACE);
     let count = try_all(&[Group::Triples(any_race)], &mut |race| {
         let winners = run_race(&mut store, race)?;
-        checks.judge(&winners, || format!("{} of two racing requests have locked k", winners.0))
+        let result = || format!("{} of two racing requests have locked k, not one", winners.0);
+        checks.judge(&winners, result)
     })?;
     checks.finish(count)
 }

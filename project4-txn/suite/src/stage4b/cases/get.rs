@@ -1,15 +1,17 @@
 //! A read depends on the key's records, on the kind and the timestamps of its lock, and on the
 //! transactions that the reader may bypass.
 
-use proto::kvrpcpb::{Context, GetRequest};
+use proto::kvrpcpb::{Context, GetRequest, GetResponse};
 use sim::contract::Check;
 use sim::failure::Outcome;
 
 use crate::harness::cases::keys::{
     ANY_COMMIT, COMMIT, ELSEWHERE, Intent, KEY, START, make_async, other_records,
 };
-use crate::harness::cases::{self, Case, Choices, Group, check_all};
-use crate::harness::model::Key;
+use crate::harness::cases::{
+    self, Case, Choices, Contract, Expected, Group, check_all, locked_error,
+};
+use crate::harness::model::{Key, Model};
 use crate::harness::protocol::Txn;
 use crate::harness::rows::{Kind, Lock, Ts};
 use crate::harness::world::{TTL, World, get, ms};
@@ -42,7 +44,7 @@ fn is_refused(call: &Call) -> bool {
     call.response.error.is_some()
 }
 
-const CHECKS: [Check<Call>; 6] = [
+const CHECKS: [Check<Call>; 7] = [
     Check::new("4B.blocks", "A lock whose owner is in `Reading::bypass` never blocks.", |call| {
         is_bypassed(call, lone_lock(call)?).then(|| !is_refused(call))
     }),
@@ -66,19 +68,30 @@ const CHECKS: [Check<Call>; 6] = [
         let info = call.response.error.as_ref().and_then(|error| error.locked.as_ref());
         Some(info.is_some_and(|info| cases::describes(info, KEY, lock)))
     }),
-    Check::new(
-        "4B.get",
-        "For an absent or deleted key, `not_found` is set. An empty value is not absent.",
-        |call| {
-            let is_absent = call.key().0.value(call.request.version).is_none();
-            (!is_refused(call)).then_some(call.response.not_found == is_absent)
-        },
-    ),
+    Check::new("4B.get", "For an absent or deleted key, `not_found` is set.", |call| {
+        let is_absent = call.key().0.value(call.request.version).is_none();
+        (is_absent && !is_refused(call)).then_some(call.response.not_found)
+    }),
+    Check::new("4B.get", "An empty value is not absent.", |call| {
+        let is_empty = call.key().0.value(call.request.version)?.is_empty();
+        (is_empty && !is_refused(call)).then_some(!call.response.not_found)
+    }),
     Check::new("4B.get", "Returns the value of `key` at the read's timestamp.", |call| {
-        let value = call.key().0.value(call.request.version).unwrap_or_default();
-        (!is_refused(call)).then(|| call.response.value == value)
+        let value = call.key().0.value(call.request.version);
+        let is_found = call.response.not_found == value.is_none();
+        (!is_refused(call)).then(|| is_found && call.response.value == value.unwrap_or_default())
     }),
 ];
+
+fn expected(call: &Call) -> Expected<GetRequest> {
+    let mut response = GetResponse::default();
+    match (blocking_lock(call), call.key().0.value(call.request.version)) {
+        (Some(lock), _) => response.error = Some(locked_error(KEY, lock)),
+        (None, Some(value)) => response.value = value.to_vec().into(),
+        (None, None) => response.not_found = true,
+    }
+    (response, Model::default())
+}
 
 fn unlocked(choices: &mut Choices) -> Case<GetRequest> {
     let key = other_records(choices);
@@ -175,5 +188,5 @@ fn every_small_read_keeps_the_contracts(run: &mut World) -> Outcome {
             excused(choices, key)
         }),
     ];
-    check_all(run, &CHECKS, &groups)
+    check_all(run, Contract::new(&CHECKS, expected), &groups)
 }

@@ -3,7 +3,7 @@
 
 use proto::kvrpcpb::prewrite_request::PessimisticAction::{DoConstraintCheck, DoPessimisticCheck};
 use proto::kvrpcpb::write_conflict::Reason;
-use proto::kvrpcpb::{KeyError, Mutation, Op, PrewriteRequest, WriteConflict};
+use proto::kvrpcpb::{KeyError, Mutation, Op, PrewriteRequest, PrewriteResponse, WriteConflict};
 use sim::contract::Check;
 use sim::failure::Outcome;
 
@@ -11,7 +11,9 @@ use crate::harness::cases::keys::{
     COMMIT, ELSEWHERE, Intent, KEY, NEIGHBOUR, OTHERS, SHORT_VALUE_MAX, START, other_records,
     own_lock, own_record, with_lock,
 };
-use crate::harness::cases::{self, Case, Choices, Group, check_all, describes};
+use crate::harness::cases::{
+    self, Case, Choices, Contract, Expected, Group, check_all, describes, locked_error,
+};
 use crate::harness::model::Key;
 use crate::harness::protocol::Txn;
 use crate::harness::rows::{Kind, Lock, Ts};
@@ -50,6 +52,11 @@ fn conflict(call: &Call, reason: Reason) -> Option<&WriteConflict> {
     (conflict.reason() == reason && conflict.key == KEY && is_own).then_some(conflict)
 }
 
+/// Returns whether a key that is new to the transaction passes its checks, if it must.
+fn passes(call: &Call) -> Option<bool> {
+    (is_free(call) && is_new(call.key().0)).then_some(call.response.errors.is_empty())
+}
+
 fn is_retry(call: &Call) -> bool {
     call.response.errors.is_empty() && call.changes_nothing()
 }
@@ -73,17 +80,16 @@ fn new_lock(call: &Call) -> Option<&Lock> {
     call.key().1.own_lock(START).filter(|_| is_free(call))
 }
 
-/// Returns true if the lock has the largest of these values: the request's, that of the lock which
-/// it replaces, and the promise of an async commit.
-fn has_largest_bounds(call: &Call, lock: &Lock) -> bool {
-    let (request, own) = (&call.request, call.key().0.own_lock(START));
-    let (own_ttl, own_min_commit) = own.map_or((0, 0), |own| (own.ttl, own.min_commit));
+/// Returns the `ttl` and the `min_commit_ts` of a new lock on a key. Each is the largest of these
+/// values: the request's, that of the lock which it replaces, and the promise of an async commit.
+fn bounds(request: &PrewriteRequest, key: &Key) -> (u64, Ts) {
+    let (own_ttl, own_min_commit) =
+        key.own_lock(START).map_or((0, 0), |own| (own.ttl, own.min_commit));
     let promised = if request.use_async_commit { START.max(request.for_update_ts) + 1 } else { 0 };
-    lock.ttl == request.lock_ttl.max(own_ttl)
-        && lock.min_commit == request.min_commit_ts.max(own_min_commit).max(promised)
+    (request.lock_ttl.max(own_ttl), request.min_commit_ts.max(own_min_commit).max(promised))
 }
 
-const CHECKS: [Check<Call>; 12] = [
+const CHECKS: [Check<Call>; 14] = [
     Check::new(
         "4B.prewrite",
         "If the key has a lock, the lock alone decides, whatever its kind and age are. ... \
@@ -132,9 +138,17 @@ const CHECKS: [Check<Call>; 12] = [
     ),
     Check::new(
         "4B.prewrite",
-        "A commit at exactly `start_version` is in the snapshot, so it is not a conflict. ... \
-         Another transaction's rollback is never a conflict.",
-        |call| (is_free(call) && is_new(call.key().0)).then_some(call.response.errors.is_empty()),
+        "A commit at exactly `start_version` is in the snapshot, so it is not a conflict.",
+        |call| passes(call).filter(|_| call.key().0.commits.contains_key(&START)),
+    ),
+    Check::new("4B.prewrite", "Another transaction's rollback is never a conflict.", |call| {
+        passes(call).filter(|_| !call.key().0.dead.is_empty())
+    }),
+    Check::new(
+        "4B.prewrite",
+        "No other transaction may hold a lock on it, or have committed it after this transaction \
+         started.",
+        passes,
     ),
     Check::new(
         "4B.prewrite",
@@ -196,9 +210,8 @@ const CHECKS: [Check<Call>; 12] = [
             let (request, lock) = (&call.request, new_lock(call)?);
             let is_copied =
                 (lock.for_update, lock.txn_size) == (request.for_update_ts, request.txn_size);
-            Some(
-                is_copied && request.primary_lock == lock.primary && has_largest_bounds(call, lock),
-            )
+            let has_bounds = (lock.ttl, lock.min_commit) == bounds(request, call.key().0);
+            Some(is_copied && request.primary_lock == lock.primary && has_bounds)
         },
     ),
     Check::new("4B.prewrite", "Locks all keys of the request, or none.", |call| {
@@ -210,6 +223,81 @@ const CHECKS: [Check<Call>; 12] = [
             .then(|| call.all_keys(&named, is_done) == Some(true) && call.changes_only(&named))
     }),
 ];
+
+/// Returns the error that the call must report, if any.
+fn expected_error(call: &Call) -> Option<KeyError> {
+    let key = call.key().0;
+    if let Some(lock) = &key.lock {
+        return (lock.start != START).then(|| locked_error(KEY, lock));
+    }
+    let (reason, conflict_commit_ts, conflict_ts) = if key.dead.contains(&START) {
+        (Reason::SelfRolledBack, START, START)
+    } else {
+        let newest = key.commits.last_key_value();
+        let (at, write) = newest.filter(|_| is_new(key) && has_newer_commit(key))?;
+        (Reason::Optimistic, *at, write.start)
+    };
+    let conflict = WriteConflict {
+        start_ts: START,
+        conflict_ts,
+        key: KEY.into(),
+        primary: call.request.primary_lock.clone(),
+        conflict_commit_ts,
+        reason: reason.into(),
+    };
+    Some(KeyError { conflict: Some(conflict), ..Default::default() })
+}
+
+/// Gives a free key the lock and the value of a mutation.
+fn add_lock(request: &PrewriteRequest, mutation: &Mutation, key: &mut Key) {
+    let kind = match mutation.op() {
+        Op::Del => Kind::Delete,
+        Op::Lock => Kind::Lock,
+        _ => Kind::Put,
+    };
+    let (ttl, min_commit) = bounds(request, key);
+    let mut lock = Lock {
+        min_commit,
+        for_update: request.for_update_ts,
+        txn_size: request.txn_size,
+        secondaries: request.use_async_commit.then(Vec::new),
+        rollbacks: key.lock.take().map(|own| own.rollbacks).unwrap_or_default(),
+        ..Lock::new(kind, &request.primary_lock, START, ttl)
+    };
+    if kind == Kind::Put && mutation.value.len() <= SHORT_VALUE_MAX {
+        lock.value = Some(mutation.value.to_vec());
+    } else if kind == Kind::Put {
+        key.values.insert(START, mutation.value.to_vec());
+    }
+    key.lock = Some(lock);
+}
+
+fn expected(call: &Call) -> Expected<PrewriteRequest> {
+    let (request, mut after) = (&call.request, call.before.clone());
+    let mut response =
+        PrewriteResponse { errors: Vec::from_iter(expected_error(call)), ..Default::default() };
+    if !response.errors.is_empty() {
+        return (response, after);
+    }
+    if is_free(call) {
+        for mutation in &request.mutations {
+            add_lock(request, mutation, after.key(&mutation.key));
+        }
+    }
+    let promise = |key: &Key| match key.own_lock(START) {
+        Some(lock) => lock.secondaries.as_ref().map(|_| lock.min_commit),
+        None => key.own_commit(START),
+    };
+    let promises = request.mutations.iter().filter_map(|mutation| promise(after.at(&mutation.key)));
+    let at = promises.max().unwrap_or_default();
+    if request.try_one_pc {
+        response.one_pc_commit_ts = at;
+        request.mutations.iter().for_each(|mutation| after.key(&mutation.key).commit(START, at));
+    } else if request.use_async_commit {
+        response.min_commit_ts = at;
+    }
+    (response, after)
+}
 
 /// Returns a prewrite of [`KEY`] with any operation and any way to commit.
 fn any_request(choices: &mut Choices, value_len: usize) -> PrewriteRequest {
@@ -314,5 +402,5 @@ fn every_small_prewrite_keeps_the_contracts(run: &mut World) -> Outcome {
         Group::Pairs(|choices| behind_a_lock(choices, own_record)),
         Group::Triples(|choices| locking(choices, true)),
     ];
-    check_all(run, &CHECKS, &groups)
+    check_all(run, Contract::new(&CHECKS, expected), &groups)
 }

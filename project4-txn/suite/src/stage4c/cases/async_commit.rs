@@ -1,12 +1,13 @@
 //! The outcome of an async commit depends on the state of each secondary, on the order of the
 //! `min_commit_ts`, and on whether the secondaries are in one region or in several.
 
-use proto::kvrpcpb::CheckTxnStatusRequest;
+use proto::kvrpcpb::{Action, CheckTxnStatusRequest, CheckTxnStatusResponse};
 use sim::contract::Check;
 use sim::failure::Outcome;
 
+use super::rollback::roll_back;
 use crate::harness::cases::keys::{COMMIT, Intent, KEY, START, make_async};
-use crate::harness::cases::{self, Case, Choices, Group, check_all};
+use crate::harness::cases::{self, Case, Choices, Contract, Expected, Group, check_all};
 use crate::harness::model::Key;
 use crate::harness::protocol::Txn;
 use crate::harness::rows::{Kind, Lock, Ts};
@@ -29,6 +30,16 @@ fn uncommitted(call: &Call) -> Option<Vec<&Key>> {
 
 fn prewritten(key: &Key) -> Option<&Lock> {
     key.own_lock(START).filter(|lock| lock.kind != Kind::Pessimistic)
+}
+
+/// Returns the largest `min_commit_ts`, if all keys have an async-commit lock.
+fn largest_promise(call: &Call) -> Option<Ts> {
+    let mut largest = call.key().0.lock.as_ref()?.min_commit;
+    for key in secondaries(call)? {
+        let lock = prewritten(key).filter(|lock| lock.secondaries.is_some())?;
+        largest = largest.max(lock.min_commit);
+    }
+    Some(largest)
 }
 
 /// Returns true if the answer and the primary have this commit timestamp, or a rollback for 0.
@@ -71,16 +82,23 @@ const CHECKS: [Check<Call>; 5] = [
     Check::new(
         "4C.async_fate",
         "all are locked ... is committed, at the largest `min_commit_ts`, primary included",
-        |call| {
-            let mut largest = call.key().0.lock.as_ref()?.min_commit;
-            for key in secondaries(call)? {
-                let lock = prewritten(key).filter(|lock| lock.secondaries.is_some())?;
-                largest = largest.max(lock.min_commit);
-            }
-            Some(is_decided(call, largest))
-        },
+        |call| Some(is_decided(call, largest_promise(call)?)),
     ),
 ];
+
+/// Only the primary changes here. What happens to the secondaries is up to the given code.
+fn expected(call: &Call) -> Expected<CheckTxnStatusRequest> {
+    let (mut response, mut after) = (CheckTxnStatusResponse::default(), call.before.clone());
+    let recorded = call.before.names().find_map(|name| call.before.at(name).own_commit(START));
+    if let Some(commit) = recorded.or_else(|| largest_promise(call)) {
+        after.key(KEY).commit(START, commit);
+        response.commit_version = commit;
+    } else if after.at(KEY).owned_by(START) {
+        roll_back(KEY, after.key(KEY), START);
+        response.set_action(Action::TtlExpireRollback);
+    }
+    (response, after)
+}
 
 /// The ways in which a secondary can differ from one with an async-commit lock.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -159,5 +177,5 @@ fn every_small_async_commit_keeps_the_contract(run: &mut World) -> Outcome {
             expired(choices, &[1, 2, 3], &[Change::None, Missing, RolledBack, Ordinary, Committed])
         }),
     ];
-    check_all(run, &CHECKS, &groups)
+    check_all(run, Contract::new(&CHECKS, expected), &groups)
 }

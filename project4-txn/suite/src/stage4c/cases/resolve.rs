@@ -1,15 +1,17 @@
 //! A resolve depends on the lock and the records of each key, on the outcomes in the request, and
 //! on whether the request lists its keys.
 
-use proto::kvrpcpb::{ResolveLockRequest, TxnInfo};
+use proto::kvrpcpb::{ResolveLockRequest, ResolveLockResponse, TxnInfo};
 use sim::contract::Check;
 use sim::failure::Outcome;
 
-use super::rollback::{is_protected, is_recorded, is_removed};
+use super::rollback::{is_protected, is_recorded, is_removed, roll_back};
 use crate::harness::cases::keys::{
     COMMIT, Intent, KEY, NEIGHBOUR, START, add_noted_rollbacks, any_state, named_keys, own_lock,
 };
-use crate::harness::cases::{self, Case, Choices, Group, check_all};
+use crate::harness::cases::{
+    self, Case, Choices, Contract, Expected, Group, check_all, commit_ts_expired,
+};
 use crate::harness::model::Key;
 use crate::harness::protocol::Txn;
 use crate::harness::rows::{Kind, Lock, Ts};
@@ -30,11 +32,17 @@ fn fate<'c>(call: &'c Call, name: &[u8]) -> Option<(&'c Lock, Ts)> {
     commit.filter(|_| is_named).map(|commit| (lock, commit))
 }
 
-fn must_fail(call: &Call) -> bool {
-    let mut fates = call.before.names().filter_map(|name| fate(call, name));
-    fates.any(|(lock, commit)| {
-        lock.kind != Kind::Pessimistic && (1..lock.min_commit).contains(&commit)
+/// Returns the first key whose lock refuses its commit timestamp, and that timestamp.
+fn first_refusal(call: &Call) -> Option<(&[u8], Ts)> {
+    call.before.names().find_map(|name| {
+        let (lock, commit) = fate(call, name)?;
+        let refuses = lock.kind != Kind::Pessimistic && (1..lock.min_commit).contains(&commit);
+        refuses.then_some((name, commit))
     })
+}
+
+fn must_fail(call: &Call) -> bool {
+    first_refusal(call).is_some()
 }
 
 /// Judges a key by its name, its lock and that lock's commit timestamp, and by its state before and
@@ -47,7 +55,11 @@ fn all_locks(call: &Call, rule: Rule) -> Option<bool> {
     call.all_keys(&names, |name, before, after| rule(name, fate(call, name)?, before, after))
 }
 
-const CHECKS: [Check<Call>; 6] = [
+fn is_to_commit(lock: &Lock, commit: Ts) -> bool {
+    commit > 0 && lock.kind != Kind::Pessimistic
+}
+
+const CHECKS: [Check<Call>; 7] = [
     Check::new("4C.resolve_lock", "A `commit_ts` of 0 means a rollback.", |call| {
         all_locks(call, |_, (lock, commit), before, after| {
             (commit == 0).then(|| {
@@ -74,11 +86,20 @@ const CHECKS: [Check<Call>; 6] = [
     ),
     Check::new(
         "4C.resolve_lock",
-        "Commits or rolls back the locks that the request's transactions hold on `keys`. ... Only \
-         the `kind` of a lock shows that it is pessimistic.",
+        "Only the `kind` of a lock shows that it is pessimistic.",
         |call| {
             all_locks(call, |_, (lock, commit), before, after| {
-                (commit > 0 && lock.kind != Kind::Pessimistic).then(|| {
+                let is_removed = *after == Key { lock: None, ..before.clone() };
+                (is_to_commit(lock, commit) && lock.for_update > 0).then_some(!is_removed)
+            })
+        },
+    ),
+    Check::new(
+        "4C.resolve_lock",
+        "Commits or rolls back the locks that the request's transactions hold on `keys`.",
+        |call| {
+            all_locks(call, |_, (lock, commit), before, after| {
+                is_to_commit(lock, commit).then(|| {
                     let mut committed = before.clone();
                     committed.commit(lock.start, commit);
                     *after == committed
@@ -103,6 +124,23 @@ const CHECKS: [Check<Call>; 6] = [
         must_fail(call).then(|| expired.is_some() && call.changes_nothing())
     }),
 ];
+
+fn expected(call: &Call) -> Expected<ResolveLockRequest> {
+    let (mut response, mut after) = (ResolveLockResponse::default(), call.before.clone());
+    if let Some((name, commit)) = first_refusal(call) {
+        response.error = Some(commit_ts_expired(name, after.at(name), commit));
+        return (response, after);
+    }
+    for name in call.before.names() {
+        match fate(call, name) {
+            Some((lock, 0)) => roll_back(name, after.key(name), lock.start),
+            Some((lock, _)) if lock.kind == Kind::Pessimistic => after.key(name).lock = None,
+            Some((lock, commit)) => after.key(name).commit(lock.start, commit),
+            None => {}
+        }
+    }
+    (response, after)
+}
 
 /// The second transaction of a request. It holds the other lock of [`any_state`].
 const SECOND: Ts = 12;
@@ -165,5 +203,9 @@ fn several_keys(choices: &mut Choices) -> Case<ResolveLockRequest> {
 ///
 /// Hint: each key is decided alone, by its own lock and by the outcome of that lock's transaction.
 fn every_small_resolve_keeps_the_contract(run: &mut World) -> Outcome {
-    check_all(run, &CHECKS, &[Group::Triples(one_lock), Group::Triples(several_keys)])
+    check_all(
+        run,
+        Contract::new(&CHECKS, expected),
+        &[Group::Triples(one_lock), Group::Triples(several_keys)],
+    )
 }

@@ -1,6 +1,6 @@
 //! A rollback depends on the lock and the records of each key, and on the order of its keys.
 
-use proto::kvrpcpb::BatchRollbackRequest;
+use proto::kvrpcpb::{BatchRollbackRequest, BatchRollbackResponse, KeyError};
 use sim::contract::Check;
 use sim::failure::Outcome;
 
@@ -8,7 +8,7 @@ use crate::harness::cases::keys::{
     KEY, NEIGHBOUR, OTHERS, START, any_state, earlier_records, make_async, named_keys,
     other_records, own_lock, own_record, with_lock,
 };
-use crate::harness::cases::{self, Case, Choices, Group, check_all};
+use crate::harness::cases::{self, Case, Choices, Contract, Expected, Group, check_all};
 use crate::harness::model::Key;
 use crate::harness::protocol::Txn;
 use crate::harness::rows::{Lock, Ts};
@@ -56,6 +56,22 @@ pub(super) fn is_noted(before: &Key, after: &Key) -> Option<bool> {
 /// Returns whether the rollback of `start` is protected, or `None` if it is only a flag.
 pub(super) fn is_protected(after: &Key, start: Ts) -> Option<bool> {
     (!after.commits.contains_key(&start)).then(|| after.protected.contains(&start))
+}
+
+/// Gives a key the rollback of `start`, with the mark and the note that the contract demands.
+pub(super) fn roll_back(name: &[u8], key: &mut Key, start: Ts) {
+    let may_be_primary = key.own_lock(start).is_none_or(|own| own.primary == name);
+    key.kill(start);
+    if key.commits.contains_key(&start) {
+        return;
+    }
+    key.protected.extend(may_be_primary.then_some(start));
+    if let Some(other) = &mut key.lock
+        && other.secondaries.is_some()
+        && other.min_commit <= start
+    {
+        other.rollbacks.push(start);
+    }
 }
 
 fn is_committed(call: &Call) -> bool {
@@ -130,6 +146,21 @@ const CHECKS: [Check<Call>; 9] = [
     }),
 ];
 
+fn expected(call: &Call) -> Expected<BatchRollbackRequest> {
+    let (mut response, mut after) = (BatchRollbackResponse::default(), call.before.clone());
+    if is_committed(call) {
+        let abort = "the transaction is committed".into();
+        response.error = Some(KeyError { abort, ..Default::default() });
+        return (response, after);
+    }
+    for name in &call.request.keys {
+        if !after.at(name).has_record(START) {
+            roll_back(name, after.key(name), START);
+        }
+    }
+    (response, after)
+}
+
 fn locked(choices: &mut Choices) -> Case<BatchRollbackRequest> {
     let mut key = own_lock(choices);
     // Given code would first roll back the primary of an async commit, which is in another region.
@@ -186,5 +217,5 @@ fn every_small_rollback_keeps_the_contracts(run: &mut World) -> Outcome {
         Group::Pairs(|choices| Case::new(async_lock_of_another(choices), rollback(START, &[KEY]))),
         Group::Triples(several_keys),
     ];
-    check_all(run, &CHECKS, &groups)
+    check_all(run, Contract::new(&CHECKS, expected), &groups)
 }

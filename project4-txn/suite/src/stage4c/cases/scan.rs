@@ -1,13 +1,17 @@
 //! A scan depends on the lock and the records of a key, on those of the keys beside it, and on its
 //! direction and range.
 
-use proto::kvrpcpb::{KvPair, ScanRequest};
+use std::collections::BTreeSet;
+
+use proto::kvrpcpb::{KvPair, ScanRequest, ScanResponse};
 use sim::contract::{Check, Checks};
 use sim::failure::Outcome;
 
 use crate::harness::cases::keys::{ANY_COMMIT, COMMIT, Intent, KEY, NEIGHBOUR, START};
-use crate::harness::cases::{self, Case, Choices, Group, check_case, describes, try_all};
-use crate::harness::model::Key;
+use crate::harness::cases::{
+    self, Case, Choices, Contract, Expected, Group, describes, locked_error, try_all,
+};
+use crate::harness::model::{Key, Model};
 use crate::harness::protocol::Txn;
 use crate::harness::rows::{Lock, Ts};
 use crate::harness::world::{Store, World, scan};
@@ -39,7 +43,12 @@ fn all_keys(call: &Call, rule: Rule) -> Option<bool> {
     })
 }
 
-const CHECKS: [Check<Call>; 4] = [
+const CHECKS: [Check<Call>; 5] = [
+    // A scan that repeats a key reaches its limit before the other keys, so this check comes first.
+    Check::new("4C.scan", "Afterwards, both cursors are past the returned key.", |call| {
+        let mut returned = BTreeSet::new();
+        Some(call.response.pairs.iter().all(|pair| returned.insert(&pair.key)))
+    }),
     Check::new(
         "4C.scan",
         "A lock that blocks the read (`Lock::blocks`) is returned in place of the value.",
@@ -67,14 +76,28 @@ const CHECKS: [Check<Call>; 4] = [
     ),
     Check::new(
         "4C.scan",
-        "Afterwards, both cursors are past the returned key. ... Returns whichever of the two \
-         cursors' keys comes first in the direction of the scan.",
+        "Returns whichever of the two cursors' keys comes first in the direction of the scan.",
         |call| {
             let mut names = keys_in_range(call).into_iter();
             Some(call.response.pairs.iter().all(|pair| names.any(|name| pair.key == name)))
         },
     ),
 ];
+
+fn expected(call: &Call) -> Expected<ScanRequest> {
+    let mut response = ScanResponse::default();
+    for name in keys_in_range(call) {
+        let (key, at) = (call.before.at(name), call.request.version);
+        let mut pair = KvPair { key: name.to_vec().into(), ..Default::default() };
+        match (key.blocking_lock(at), key.value(at)) {
+            (Some(lock), _) => pair.error = Some(locked_error(name, lock)),
+            (None, Some(value)) => pair.value = value.to_vec().into(),
+            (None, None) => continue,
+        }
+        response.pairs.push(pair);
+    }
+    (response, Model::default())
+}
 
 /// Adds no lock, one that blocks a read at [`COMMIT`], or one that does not.
 fn add_any_lock(choices: &mut Choices, key: &mut Key) {
@@ -175,16 +198,20 @@ fn long_history(choices: &mut Choices) -> Case<ScanRequest> {
 /// The reads of `seek_write` and `seek_change` from stage 4A count, too.
 fn every_small_scan_keeps_the_contracts(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
-    let (mut checks, mut cost) = (Checks::new(&CHECKS), Checks::new(&COST));
+    let (mut contract, mut cost) = (Contract::new(&CHECKS, expected), Checks::new(&COST));
     let groups = [Group::Triples(two_keys), Group::Triples(three_keys)];
-    let short = try_all(&groups, &mut |case| check_case(&mut store, &mut checks, case))?;
+    let short = try_all(&groups, &mut |case| contract.check(&mut store, case))?;
     let long = try_all(&[Group::Pairs(long_history)], &mut |case| {
         let rows = case.before.rows();
-        check_case(&mut store, &mut checks, case)?;
+        contract.check(&mut store, case)?;
         store.show_before(rows);
         let reads = Reads(store.count_reads()?);
-        cost.judge(&reads, || format!("{} reads of the storage for {VERSIONS} versions", reads.0))
+        let result = || {
+            let most = VERSIONS / 2 - 1;
+            format!("{} reads of the storage for {VERSIONS} versions, not at most {most}", reads.0)
+        };
+        cost.judge(&reads, result)
     })?;
-    checks.finish(short + long)?;
+    contract.finish(short + long)?;
     cost.finish(long)
 }

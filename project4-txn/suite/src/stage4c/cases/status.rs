@@ -1,17 +1,22 @@
 //! A status check depends on the primary's lock and records, on the request's four flags, and on
 //! its two timestamps.
 
-use proto::kvrpcpb::{Action, CheckTxnStatusRequest, CheckTxnStatusResponse};
+use proto::kvrpcpb::{
+    Action, CheckTxnStatusRequest, CheckTxnStatusResponse, KeyError, PrimaryMismatch,
+};
 use sim::contract::Check;
 use sim::failure::Outcome;
 
 use super::rollback::{
     async_lock_of_another, is_noted, is_protected, is_recorded, is_removed, keeps_other_lock,
+    roll_back,
 };
 use crate::harness::cases::keys::{
     COMMIT, KEY, OTHERS, START, other_records, own_lock, own_record, with_lock,
 };
-use crate::harness::cases::{self, Case, Choices, Group, check_all, describes};
+use crate::harness::cases::{
+    self, Case, Choices, Contract, Expected, Group, check_all, describes, lock_info,
+};
 use crate::harness::model::Key;
 use crate::harness::protocol::Txn;
 use crate::harness::rows::{Kind, Lock, Ts};
@@ -217,6 +222,50 @@ const CHECKS: [Check<Call>; 13] = [
     }),
 ];
 
+fn expected(call: &Call) -> Expected<Request> {
+    let (mut response, mut after) = (CheckTxnStatusResponse::default(), call.before.clone());
+    let key = after.key(KEY);
+    let mut live_lock = None;
+    match situation(key, &call.request) {
+        Situation::WrongPrimary => {
+            let primary_mismatch = Some(PrimaryMismatch::default());
+            response.error = Some(KeyError { primary_mismatch, ..Default::default() });
+        }
+        Situation::AsyncCommit => live_lock = key.lock.clone().map(|lock| (lock, Action::NoAction)),
+        Situation::Alive | Situation::Young => {
+            let missing = || Lock::new(Kind::Lock, KEY, START, GRACE_MS);
+            let lock = key.own_lock(START).cloned().unwrap_or_else(missing);
+            let action = action_without_push(call, &lock);
+            live_lock = Some((lock, action));
+        }
+        Situation::Pushable => {
+            let min_commit = call.request.caller_start_ts + 1;
+            key.lock = key.lock.take().map(|lock| Lock { min_commit, ..lock });
+            live_lock = key.lock.clone().map(|lock| (lock, Action::MinCommitTsPushed));
+        }
+        Situation::ExpiredPessimistic => {
+            key.lock = None;
+            response.set_action(Action::TtlExpirePessimisticRollback);
+        }
+        Situation::Expired => {
+            roll_back(KEY, key, START);
+            response.set_action(Action::TtlExpireRollback);
+        }
+        Situation::Recorded => response.commit_version = key.own_commit(START).unwrap_or_default(),
+        Situation::MissingPessimistic => response.set_action(Action::LockNotExistDoNothing),
+        Situation::Missing => {
+            roll_back(KEY, key, START);
+            response.set_action(Action::LockNotExistRollback);
+        }
+    }
+    if let Some((lock, action)) = live_lock {
+        response.lock_ttl = lock.ttl;
+        response.lock_info = Some(lock_info(KEY, &lock));
+        response.set_action(action);
+    }
+    (response, after)
+}
+
 /// Returns a check with any flags and any caller, at one of these times.
 fn any_request(choices: &mut Choices, times: &[Ts]) -> Request {
     Request {
@@ -266,8 +315,7 @@ fn behind_an_async_lock(choices: &mut Choices) -> Case<Request> {
 /// case.
 ///
 /// The test goes through each kind of lock, short histories, the request's flags, and times on both
-/// sides of each limit. Each check that changes something is sent twice. A timestamp has its
-/// milliseconds above 18 bits, so 786694144 is the beginning of millisecond 3001.
+/// sides of each limit. Each check that changes something is sent twice.
 ///
 /// Hint: the failing case is as simple as the test could make it. So each of its rows and flags may
 /// be a condition of the mistake.
@@ -279,5 +327,5 @@ fn every_small_status_check_keeps_the_contracts(run: &mut World) -> Outcome {
         Group::Triples(|choices| unlocked(choices, other_records)),
         Group::Pairs(behind_an_async_lock),
     ];
-    check_all(run, &CHECKS, &groups)
+    check_all(run, Contract::new(&CHECKS, expected), &groups)
 }
