@@ -14,8 +14,8 @@ use anyhow::{Context, Result};
 use grader::grading::cargo_build::{self, Wanted};
 use grader::grading::report::paint::Paint;
 use grader::grading::report::progress::Progress;
-use grader::model::course::Course;
-use grader::model::holes::Holes;
+use grader::model::course::{Course, Stage};
+use grader::model::holes::{Holes, State};
 use grader::model::track;
 use grader::model::workspace::Workspace;
 use sim::play::{Played, Request, Script, Stop};
@@ -80,6 +80,29 @@ impl Engine {
     /// Returns the script with which a new game begins. Only a puzzle has one.
     pub fn opening(&self) -> &str {
         self.judge.as_ref().map_or("", |judge| &judge.puzzle.opening)
+    }
+
+    /// Returns the line that opens the game of the student's stage, or none for Raft and for the
+    /// reference. That stage is the last one that they have begun, up to the next unwritten hole.
+    pub fn own_game(&self) -> &'static str {
+        let has =
+            |stage: &Stage, state| stage.holes.iter().any(|h| self.holes.state(&h.id) == state);
+        let mut own = None;
+        for stage in self.course.stages.iter().filter(|stage| !stage.extra) {
+            let is_open = has(stage, State::Unwritten);
+            if has(stage, State::Written) || (is_open && own.is_none()) {
+                own = Some(stage.id.as_str());
+            }
+            if is_open {
+                break;
+            }
+        }
+        match own {
+            Some("3A") => "stage 3a",
+            Some("3B" | "3C") => "stores 3",
+            Some("4A" | "4B" | "4C") => "clients t1 t2",
+            _ => "",
+        }
     }
 
     /// Plays a script. It is an error if the code does not compile.

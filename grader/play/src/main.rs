@@ -82,7 +82,8 @@ use reference::Reference;
 #[command(bin_name = "cargo grade play", args_override_self = true)]
 #[expect(clippy::struct_excessive_bools)]
 struct Options {
-    /// Scripts to run, or folders with files named *.play (default: a prompt)
+    /// Scripts to run, or folders with files named *.play (default: a prompt, with the game of your
+    /// stage)
     files: Vec<PathBuf>,
     /// Give a prompt after the script
     #[arg(long, group = "mode")]
@@ -155,7 +156,8 @@ fn run(options: &Options) -> Result<bool> {
         return files::run(&mut engine, &options.files);
     }
     let script = match &options.files[..] {
-        [] => engine.opening().to_owned(),
+        [] if options.explore || options.puzzle.is_some() => engine.opening().to_owned(),
+        [] => engine.own_game().to_owned(),
         [file] => files::read(file)?,
         _ => bail!("a game begins with one script; name only one file"),
     };

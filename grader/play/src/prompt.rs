@@ -23,6 +23,10 @@ For transactions, begin with `clients t1 t2`, and for a cluster with `stores 3`.
 `help` lists all moves, and `quit` ends the game.
 ";
 
+const WELCOME_TO_STAGE: &str = "This is the game of your stage. `moves` lists the moves that are \
+possible now.\nFor Raft, begin with `timeout n1`. `help` lists all moves, and `quit` ends the game.
+";
+
 /// The form and the meaning of each line that is for the prompt, and not for the game.
 const COMMANDS: [(&str, &str); 6] = [
     ("moves", "lists the moves that are possible now"),
@@ -49,6 +53,8 @@ pub fn run(engine: &mut Engine, script: &str) -> Result<bool> {
     let mut session = Session { engine, lines, last: Answer::default(), saved: BTreeSet::new() };
     if script.is_empty() {
         say(WELCOME);
+    } else if session.is_at_own_game() {
+        say(WELCOME_TO_STAGE);
     }
     session.replay()?;
     let mut editor = DefaultEditor::new()?;
@@ -72,6 +78,10 @@ fn is_quit(line: &str) -> bool {
     matches!(line.trim().to_lowercase().as_str(), "quit" | "exit")
 }
 
+fn is_refused(answer: &Answer) -> bool {
+    answer.played.stop.as_ref().is_some_and(|stop| stop.cause == Cause::Wrong)
+}
+
 impl Session<'_> {
     fn handle(&mut self, line: &str) -> Result<()> {
         let (verb, rest) = line.split_once(' ').unwrap_or((line, ""));
@@ -89,9 +99,28 @@ impl Session<'_> {
                 self.replay()?;
             }
             ("save", file) => self.save(file.trim_matches(['"', '\'']))?,
+            _ if self.is_at_own_game() => self.make_first(line)?,
             _ => self.make(line)?,
         }
         Ok(())
+    }
+
+    /// Returns true if the only line is the one that opens the game of the student's stage.
+    fn is_at_own_game(&self) -> bool {
+        self.engine.judge.is_none() && self.lines == [self.engine.own_game()]
+    }
+
+    /// Makes the first move. If it does not fit the game of the stage, but begins another game, that
+    /// game takes its place.
+    fn make_first(&mut self, line: &str) -> Result<()> {
+        let is_stuck = self.last.played.stop.is_some();
+        if (is_stuck || is_refused(&self.play_with(Some(line))?))
+            && !is_refused(&self.engine.play(Request::new(line))?)
+        {
+            self.lines.clear();
+            self.last = Answer::default();
+        }
+        self.make(line)
     }
 
     fn show_board(&self) {
@@ -142,9 +171,7 @@ impl Session<'_> {
         } else {
             explain::stop(self.engine, &answer)
         };
-        let stop = answer.played.stop.as_ref();
-        let is_refused = stop.is_some_and(|stop| stop.cause == Cause::Wrong);
-        if !is_refused {
+        if !is_refused(&answer) {
             // A line with only a comment adds no step.
             if let Some(step) = answer.played.steps.get(move_count) {
                 say(&format!("{}\n{}", step.said, answer.played.board));

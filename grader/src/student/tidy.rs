@@ -2,7 +2,8 @@
 //!
 //! Removing the solutions leaves unused helpers and imports, so the crates of a starter allow them.
 //! The attribute for this is at the root of the crate and applies to all its stages. It can be
-//! removed when the last hole of the crate is written.
+//! removed when the required holes of the crate are written. The modules of the extra credit have
+//! such an attribute of their own, which stays.
 
 use anyhow::Result;
 
@@ -24,8 +25,12 @@ pub fn tidy(workspace: &Workspace, course: &Course, stages: &[&Stage]) -> Result
         if !stages.iter().any(|stage| stage.package == package) {
             continue;
         }
-        let of_crate = course.stages.iter().filter(|s| s.package == package).flat_map(|s| &s.holes);
-        let open: Vec<&str> = of_crate
+        let of_crate = || course.stages.iter().filter(|stage| stage.package == package);
+        // The warm-up has a crate of its own, and is not required.
+        let is_optional = of_crate().all(|stage| stage.extra);
+        let open: Vec<&str> = of_crate()
+            .filter(|stage| is_optional || !stage.extra)
+            .flat_map(|stage| &stage.holes)
             .filter(|hole| holes.state(&hole.id) == State::Unwritten)
             .map(|hole| hole.id.as_str())
             .collect();
@@ -38,7 +43,7 @@ pub fn tidy(workspace: &Workspace, course: &Course, stages: &[&Stage]) -> Result
         };
         if let [first, ..] = open[..] {
             text += &format!(
-                "{package}: its lints stay off until all holes are written. Unwritten: {}, next: {first}.\n",
+                "{package}: its lints stay off until its required holes are written. Unwritten: {}, next: {first}.\n",
                 open.len()
             );
         } else {

@@ -149,13 +149,21 @@ fn a_solution_is_shown_after_passing_or_giving_up() {
 }
 
 #[test]
+fn unwritten_extra_credit_does_not_keep_the_lints_off() {
+    let course = Course::toy_starter("tidy-extra");
+    course.replace("grader/course.toml", "points = 4", "points = 4\nextra = true");
+    course.grade(&["tidy"]).ends(0).says("kv: its lints stay off").says("next: 1.");
+    write_stage_1(&course);
+    course.grade(&["tidy"]).ends(0).says("kv: its lints are on again");
+}
+
+#[test]
 fn lints_come_back_with_the_last_hole_of_a_crate() {
     let course = Course::toy_starter("tidy");
     write_stage_1(&course);
-    course
-        .grade(&["tidy", "1"])
-        .ends(0)
-        .says("kv: its lints stay off until all holes are written. Unwritten: 1, next: 2.scan");
+    course.grade(&["tidy", "1"]).ends(0).says(
+        "kv: its lints stay off until its required holes are written. Unwritten: 1, next: 2.scan",
+    );
     course.replace(LIB, "crate::hole(\"2.scan\", (self,))", "self.pairs.keys().cloned().collect()");
     course.grade(&["tidy"]).ends(0).says("kv: its lints are on again (kv/src/lib.rs)");
     assert!(!course.read(LIB).contains("dead_code"));

@@ -9,6 +9,8 @@
 //! timeout, a leader exists, and the node ignores vote requests. So removed nodes cannot disturb
 //! the group. Leases depend on the same rule.
 
+#![allow(dead_code, unused_imports, reason = "stage 2X may stay unwritten")]
+
 use std::collections::BTreeSet;
 
 use proto::eraftpb::Message;

@@ -28,6 +28,8 @@
 //! - A leader suspends its lease before it tells another node to campaign at once (MsgTimeoutNow),
 //!   because voters do not ignore that campaign.
 
+#![allow(dead_code, unused_imports, reason = "stage 2X may stay unwritten")]
+
 use std::collections::VecDeque;
 
 use crate::config::Config;

@@ -13,6 +13,8 @@
 //! A yes carries the term of the request. A no carries the voter's own term, so a candidate that is
 //! behind learns that term.
 
+#![allow(dead_code, unused_imports, reason = "stage 2X may stay unwritten")]
+
 use bytes::Bytes;
 use proto::eraftpb::{Message, MessageType};
 

@@ -49,6 +49,8 @@
 //! The protocol is in section 2.2 of the Percolator paper. TiKV's clients add the one-phase commit
 //! ([`Config::one_pc`]) and async commit ([`Client::with_async_commit`]).
 
+#![allow(dead_code, unused_imports, reason = "stage 4D may stay unwritten")]
+
 mod async_commit;
 mod commit;
 mod parts;

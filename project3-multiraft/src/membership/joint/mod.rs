@@ -64,6 +64,8 @@
 //! The stores of 3B move their regions one replica at a time, as early versions of TiKV did. They
 //! do not support the scheduler's `ChangePeerV2` and its operators.
 
+#![allow(dead_code, unused_imports, reason = "stage 3X may stay unwritten")]
+
 pub mod conf;
 pub mod node;
 pub mod quorum;

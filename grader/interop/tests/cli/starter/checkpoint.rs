@@ -75,6 +75,9 @@ impl Walk {
         let last = self.at_home("--plain", 0);
         has(&last, &["18.0/18", "All stages that did not come solved are done.", "ending.md"]);
         has(&last, &["Stage 4A is done", "Stage 4B is done", "Stage 4C is done"]);
+        let (own, other) = (self.plays("t1 put a 1\n"), self.plays("timeout n1\n"));
+        has(&own, &["the game of your stage", "> clients t1 t2", "t1 notes a = 1"]);
+        has(&other, &["n1's timer runs out"]);
         let tried = self.at_home("try", 0);
         has(&tried, &["Your code as a cluster with transactions", "came solved: "]);
         let own = tried.lines().filter_map(|line| line.split_once("your code: "));
@@ -152,6 +155,15 @@ impl Walk {
         has(&graded, &["To write it, too: cargo grade reset 2ab"]);
         has(&self.at_home("list 2ab", 0), &["no points", "came solved  (about"]);
         has(&self.at_home("counts", 0), &["stages 2AB and 2AC came solved"]);
+    }
+
+    /// Types these lines at the prompt of `cargo grade play`.
+    fn plays(&self, typed: &str) -> String {
+        let file = self.beside.path().join("typed.txt");
+        fs::write(&file, typed).unwrap();
+        let mut cargo = self.starter.cargo(&[]);
+        cargo.stdin(fs::File::open(file).unwrap());
+        run(cargo, &self.beside, "play", 0)
     }
 
     fn at_home(&self, words: &str, code: i32) -> String {

@@ -83,6 +83,18 @@ fn a_starter_runs_its_servers_without_extra_credit() {
     if all {
         stays(&starter, &["txn put"]);
     }
+    tidies(&starter);
+}
+
+/// With all required holes written, the lints come back, and the extra credit causes no warning.
+fn tidies(starter: &Starter) {
+    let tidied = said(&starter.cargo(&["grade", "tidy"]).output().unwrap());
+    for package in ["standalone", "raftcore", "raftkv", "multiraft", "txn"] {
+        has(&tidied, &[&format!("{package}: its lints are on again")]);
+    }
+    has(&tidied, &["warmup: its lints stay off"]);
+    let built = starter.cargo(&["build", "--profile", "test", "--bin", "tinykv"]).output().unwrap();
+    assert!(built.status.success() && !said(&built).contains("warning"), "{}", said(&built));
 }
 
 /// Stage 2AA is enough for an election, and a script that needs more names the hole.
