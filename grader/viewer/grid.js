@@ -38,7 +38,7 @@ export function drawGrid(table, model, region, i, selected) {
   const head = element("tr", {}, element("th", {}, "index"));
   if (first > 1) head.append(element("th", { className: "more" }, "\u2026"));
   for (let index = first; index <= last; index++) head.append(element("th", {}, String(index)));
-  head.append(element("th", { className: "told" }, "commit\u2009/\u2009applied\u2009/\u2009durable"));
+  head.append(element("th", { className: "told" }, "commit\u2009/ applied\u2009/ durable"));
   table.append(element("thead", {}, head));
   const body = element("tbody", {});
   for (const [n, state] of peers) {
@@ -51,7 +51,7 @@ export function drawGrid(table, model, region, i, selected) {
     for (let index = first; index <= last; index++) row.append(cell(state, index, leader?.[1]));
     const known = `${state.commit}\u2009/\u2009${state.applied}\u2009/\u2009${state.persisted}`;
     const told = state.down ? "before the crash; the content of its disk is unknown" : known;
-    row.append(element("td", { className: "told" }, told));
+    row.append(element("td", { className: state.down ? "told words" : "told" }, told));
     body.append(row);
   }
   table.append(body);

@@ -8,6 +8,8 @@ import { Overview } from "./overview.js";
 
 const byId = (id) => document.getElementById(id);
 
+const NO_FILTERS = { node: 0, region: 0, kind: "all", text: "" };
+
 /** Opens a trace in the page. Returns the page, for tests and for the console. */
 export function openPage(data) {
   const model = readTrace(data);
@@ -16,7 +18,7 @@ export function openPage(data) {
     cursor: 0,
     node: model.nodes[0] ?? 0,
     region: 0,
-    filters: { node: 0, region: 0, kind: "all", text: "" },
+    filters: NO_FILTERS,
     playing: 0,
     frames: 0,
   };
@@ -63,12 +65,14 @@ function firstLook(page) {
 // `toLocaleString` would first load a table of all countries, which takes a tenth of a second.
 const thousands = (number) => String(number).replace(/\B(?=(\d{3})+$)/g, ",");
 
+const counted = (number, noun) => `${thousands(number)} ${noun}${number === 1 ? "" : "s"}`;
+
 function tellStory(page) {
   const { model } = page;
   document.title = model.title;
   byId("title").textContent = model.title;
-  const sum = [`seed ${model.lines[0]?.seed ?? "?"}`, `${thousands(model.count)} events`,
-    `${model.nodes.length} nodes`, `until ${moment(model, model.time[model.count - 1] ?? 0)}`];
+  const sum = [`seed ${model.lines[0]?.seed ?? "?"}`, counted(model.count, "event"),
+    counted(model.nodes.length, "node"), `until ${moment(model, model.time[model.count - 1] ?? 0)}`];
   byId("sum").textContent = sum.join(" \u00b7 ");
   byId("command").textContent = model.command ?? "";
   const broken = model.lines[model.violation];
@@ -124,7 +128,13 @@ function frame(page) {
   page.overview.draw(page.cursor);
   page.spent = performance.now() - started;
   page.frames += 1;
-  if (page.told === page.cursor && page.toldNode === page.node) return;
+  if (page.told !== page.cursor || page.toldNode !== page.node) tellState(page);
+  writeLink(page);
+}
+
+// Shows the event at the cursor, and the logs after it.
+function tellState(page) {
+  const { model } = page;
   [page.told, page.toldNode] = [page.cursor, page.node];
   byId("when").textContent = `${page.cursor + 1} of ${model.count}, ${moment(model, model.time[page.cursor])}`;
   byId("now").textContent = model.text[page.cursor] ?? "";
@@ -151,15 +161,28 @@ function frame(page) {
   byId("gridname").textContent = keys ? "Locks and records at the cursor" : "The logs at the cursor";
   byId("gridhint").hidden = model.states.size === 0;
   byId("who").textContent = page.node && lines.length > 0 ? `n${page.node}: its last known state` : "";
-  history.replaceState(null, "", link(page));
 }
 
 // ---- the position in the page's address
 
+const LINK_INTERVAL_MS = 350; // Safari refuses more than 100 changes of the address in 30 seconds
+
+// Writes the address at once, and then at most once in each interval.
+function writeLink(page) {
+  if (page.linkTimer || link(page) === location.hash) return;
+  history.replaceState(null, "", link(page));
+  page.linkTimer = setTimeout(() => {
+    page.linkTimer = 0;
+    redraw(page);
+  }, LINK_INTERVAL_MS);
+}
+
 function link(page) {
   const { filters, lanes } = page;
   const parts = [`e=${page.cursor}`, `n=${page.node}`, `z=${lanes.from.toFixed(0)},${lanes.to.toFixed(0)}`];
+  if (page.region) parts.push(`r=${page.region}`);
   if (!lanes.even) parts.push("even=0");
+  if (!byId("beats").checked) parts.push("beats=0");
   for (const [name, value] of Object.entries(filters)) {
     if (value && value !== "all") parts.push(`${name}=${encodeURIComponent(value)}`);
   }
@@ -171,9 +194,8 @@ function fromLink(page, hash = location.hash) {
   const named = wanted.has("to") || wanted.has("find");
   if (!named && !wanted.has("e")) return false;
   setEven(page, wanted.get("even") !== "0");
-  for (const name of ["node", "region", "kind", "text"]) {
-    if (wanted.has(name)) byId(`by-${name}`).value = wanted.get(name);
-  }
+  showBeats(page, wanted.get("beats") !== "0");
+  for (const [name, none] of Object.entries(NO_FILTERS)) byId(`by-${name}`).value = wanted.get(name) ?? none;
   refilter(page);
   if (named) lookFor(page, wanted.get("to"), wanted.get("find"));
   const [from, to] = (wanted.get("z") ?? "").split(",").map(Number);
@@ -181,6 +203,8 @@ function fromLink(page, hash = location.hash) {
   else if (!named) firstLook(page);
   if (!named) go(page, Number(wanted.get("e")) || 0);
   if (wanted.has("n")) page.node = Number(wanted.get("n"));
+  if (wanted.has("r")) page.region = Number(wanted.get("r"));
+  page.told = -1;
   return true;
 }
 
@@ -189,7 +213,7 @@ function fromLink(page, hash = location.hash) {
 function lookFor(page, to, words) {
   page.cursor = 0;
   if (words !== null) {
-    const found = filterEvents(page.model, { node: 0, region: 0, kind: "all", text: words });
+    const found = filterEvents(page.model, { ...NO_FILTERS, text: words });
     if (found.length > 0) go(page, found[0]);
   } else {
     JUMPS[to]?.(page);
@@ -204,6 +228,11 @@ function setEven(page, even) {
   page.overview.measure();
   lanes.showEvents(from, Math.max(from + 1, Math.min(to, page.model.count - 1)));
   byId("even").checked = even;
+}
+
+function showBeats(page, areShown) {
+  page.lanes.hidden = new Set(areShown ? [] : ["beat"]);
+  byId("beats").checked = areShown;
 }
 
 function refilter(page) {
@@ -221,7 +250,7 @@ function refilter(page) {
     page.lanes.chosen = new Uint8Array(page.model.count);
     for (const i of found) page.lanes.chosen[i] = 1;
   }
-  byId("found").textContent = `${thousands(found.length)} events`;
+  byId("found").textContent = counted(found.length, "event");
   page.list.mark(page.cursor);
   redraw(page);
 }
@@ -292,6 +321,13 @@ const KEYS = {
   "?": () => byId("help").showModal(),
 };
 
+// Returns true if the control with the focus needs this key itself.
+function isForControl({ target, key }) {
+  if (target === byId("by-text")) return true;
+  if (target.matches("select")) return [" ", "ArrowUp", "ArrowDown"].includes(key);
+  return key === " " && target.matches("button, input");
+}
+
 function pickNode(page, by) {
   const { nodes } = page.model;
   const at = nodes.indexOf(page.node);
@@ -320,7 +356,7 @@ function bind(page) {
     redraw(page);
   });
   byId("beats").addEventListener("change", (change) => {
-    lanes.hidden = new Set(change.target.checked ? [] : ["beat"]);
+    showBeats(page, change.target.checked);
     redraw(page);
   });
   byId("even").addEventListener("change", (change) => {
@@ -337,12 +373,13 @@ function bind(page) {
   for (const name of ["by-node", "by-region", "by-kind"]) byId(name).addEventListener("change", () => refilter(page));
   byId("by-text").addEventListener("input", () => refilter(page));
   document.addEventListener("keydown", (press) => {
-    if (press.target.matches("input, select, textarea") || press.ctrlKey || press.metaKey || press.altKey) {
-      if (press.key === "Escape") press.target.blur();
-      return;
+    if (press.key === "Escape" && press.target === byId("by-text")) {
+      press.target.value = "";
+      refilter(page);
     }
+    if (press.key === "Escape") press.target.blur();
     const act = KEYS[press.key];
-    if (!act || (press.target.matches("button") && press.key === " ")) return;
+    if (!act || isForControl(press) || press.ctrlKey || press.metaKey || press.altKey) return;
     press.preventDefault();
     act(page);
     redraw(page);

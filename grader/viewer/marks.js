@@ -19,13 +19,19 @@ export function drawRuler(lanes) {
   g.strokeStyle = lanes.colour("--line");
   g.fillStyle = lanes.colour("--dim");
   g.lineWidth = 1;
+  let freeFrom = left;
   for (let at = Math.ceil(lanes.from / step) * step; at < lanes.to; at += step) {
     const x = Math.round(lanes.x(at)) + 0.5;
     g.globalAlpha = 0.5;
     line(g, x, TOP - 6, x, height);
     g.globalAlpha = 1;
     const time = lanes.even ? model.time[Math.min(Math.max(Math.round(at), 0), model.count - 1)] : at;
-    g.fillText(moment(model, time ?? 0), x + 3, 9);
+    const words = moment(model, time ?? 0);
+    const end = x + 3 + g.measureText(words).width;
+    // A time that overlaps another one or is cut off would read as a wrong number.
+    if (x < freeFrom || end > lanes.wide) continue;
+    g.fillText(words, x + 3, 9);
+    freeFrom = end + 6;
   }
   for (const phase of model.phases) {
     const x = lanes.xOf(phase.i);

@@ -151,7 +151,11 @@ pub fn position_not_in_region(region: &Region, position: &[u8]) -> Refusal {
 /// Returns `NotLeader`. Pass a leader only if it is certain, because clients follow the hint
 /// without a pause.
 pub fn not_leader(region: u64, leader: Option<Peer>) -> Refusal {
-    refuse(format!("region {region} is led by another peer"), |error| {
+    let why = match leader {
+        Some(_) => "is led by another peer",
+        None => "has no known leader: it is electing one, or lacks a majority",
+    };
+    refuse(format!("region {region} {why}"), |error| {
         error.not_leader = Some(NotLeader { region_id: region, leader });
     })
 }

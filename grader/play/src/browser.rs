@@ -136,8 +136,16 @@ impl Browser {
     pub fn open(&mut self, url: &str) -> Duration {
         let begun = Instant::now();
         self.call("Page.navigate", json!({ "url": url }));
-        self.wait_for("load", |value| value["method"] == json!("Page.loadEventFired"));
+        self.wait_for_load();
         begun.elapsed()
+    }
+
+    /// Waits until the next page is loaded.
+    ///
+    /// # Panics
+    /// As for [`Browser::call`].
+    pub fn wait_for_load(&mut self) {
+        self.wait_for("load", |value| value["method"] == json!("Page.loadEventFired"));
     }
 
     /// Evaluates an expression in the page and returns its value. If the value is a promise, waits

@@ -90,7 +90,7 @@ impl View {
             return crate::gallery::make(workspace, &course, &here.join(folder), &progress);
         }
         let folder = workspace.scratch().join("view");
-        let Some(what) = &self.what else { return show(&newest(&folder)?, self.no_open) };
+        let Some(what) = &self.what else { return self.show_again(&newest(&folder)?, here) };
         let file = here.join(what);
         let (shown, name) = if file.is_file() {
             let json = std::fs::read_to_string(&file)
@@ -129,6 +129,17 @@ impl View {
             None => folder.join(format!("{name}.html")),
         };
         write(&out, &page(&shown))?;
+        show(&out, self.no_open)
+    }
+
+    /// Shows a page that is already written, or its copy in the file of `--out`.
+    fn show_again(&self, page: &Path, here: &Path) -> Result<String> {
+        let Some(out) = self.out.as_ref().map(|out| here.join(out)) else {
+            return show(page, self.no_open);
+        };
+        let text = std::fs::read_to_string(page)
+            .with_context(|| format!("{} cannot be read", page.display()))?;
+        write(&out, &text)?;
         show(&out, self.no_open)
     }
 }

@@ -35,6 +35,8 @@ fn the_demo_ends_with_a_command_that_opens_its_failure() {
     let arguments: Vec<&str> = offered.split(' ').chain(["--no-open"]).collect();
     course.grade(&arguments).ends(0).says("target/grade/view/demo.html");
     assert!(course.read("target/grade/view/demo.html").contains("a write is lost"));
+    course.grade(&["view", "--no-open", "--out", "pages/mine.html"]).ends(0).says("mine.html");
+    assert!(course.read("pages/mine.html").contains("a write is lost"));
 
     demo.says("read docs/src/chapter-1.md");
     course.write("docs/src/zh/chapter-1.md", "");

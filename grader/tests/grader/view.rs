@@ -65,6 +65,21 @@ fn two_stories() -> Vec<Line> {
 }
 
 #[test]
+fn the_first_line_counts_the_clients_that_come_later() {
+    let start = Event::Start { trace: 1, seed: 5, clock: None, nodes: vec![1], clients: vec![1] };
+    let call = |client| Event::Call {
+        op: 0,
+        client,
+        n: 1,
+        txn: None,
+        text: String::new(),
+        key: String::new(),
+    };
+    let told = sim_base::trace::render(&lines(vec![start, call(1), call(2), call(2)]));
+    assert!(told[0].ends_with("seed 5: 1 store, 2 clients"), "{}", told[0]);
+}
+
+#[test]
 fn the_result_of_a_small_case_is_at_its_last_event() {
     let violation = Event::Violation {
         what: "`2AB.propose` breaks its contract in the last call of the case below".into(),

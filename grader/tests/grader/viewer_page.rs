@@ -143,6 +143,72 @@ fn the_viewer_steps_filters_and_jumps() {
     browser.until(&format!("page.cursor === {at}"));
 }
 
+/// Chooses a value of a filter, as a reader does with the mouse.
+fn choose(browser: &mut Browser, id: &str, value: &str) {
+    browser.eval(&format!(
+        "{{ const it = document.getElementById({id:?}); it.focus(); it.value = {value:?};
+            for (const kind of ['input', 'change']) it.dispatchEvent(new Event(kind)); }}"
+    ));
+}
+
+#[test]
+fn the_address_is_the_view() {
+    let Some(Opened { mut browser, .. }) = open(30) else { return };
+    browser.until("location.hash.startsWith('#e=')");
+    let view = "JSON.stringify([page.cursor, page.filters, [...page.lanes.hidden], Math.round(page.lanes.from)])";
+    let (first_view, first_address) = (browser.eval(view), browser.eval("location.hash"));
+
+    // None of these moves the cursor.
+    browser.press("+");
+    browser.eval("document.getElementById('beats').click()");
+    for (id, value) in [("by-node", "3"), ("by-kind", "appends"), ("by-text", "arrives")] {
+        choose(&mut browser, id, value);
+    }
+    browser.until("location.hash.endsWith('&beats=0&node=3&kind=appends&text=arrives')");
+    let (second_view, second_address) = (browser.eval(view), browser.eval("location.hash"));
+
+    for (address, shown) in [(first_address, first_view), (second_address, second_view)] {
+        browser.eval(&format!("location.hash = {address}"));
+        browser.until(&format!("{view} === {shown}"));
+    }
+}
+
+#[test]
+fn the_keys_work_after_a_search_a_menu_and_a_checkbox() {
+    let Some(Opened { mut browser, .. }) = open(30) else { return };
+    let count = browser.eval("page.model.count");
+    browser.press("/");
+    browser.call("Input.insertText", json!({ "text": "differ" }));
+    browser.press("Home");
+    assert_eq!(browser.eval("document.getElementById('found').textContent"), "1 event");
+    assert_eq!(browser.eval("page.cursor + 1"), count, "the keys belong to the search box");
+    browser.press("Escape");
+    assert_eq!(browser.eval("page.list.events.length"), count);
+
+    for control in ["beats", "by-kind"] {
+        browser.eval(&format!("document.getElementById({control:?}).focus()"));
+        browser.press("c");
+        assert_eq!(browser.eval("page.cursor === page.model.cause"), true, "{control}");
+        browser.press("v");
+        assert_eq!(browser.eval("page.cursor + 1"), count, "{control}");
+    }
+    assert_eq!(browser.eval("page.filters.kind"), "all");
+}
+
+#[test]
+fn no_heading_is_cut_and_no_times_overlap() {
+    let Some(Opened { mut browser, .. }) = open(30) else { return };
+    let is_whole =
+        "{ const box = document.querySelector('.scroll'); box.scrollWidth <= box.clientWidth }";
+    assert_eq!(browser.eval(is_whole), true);
+    browser.resize(390, 664);
+    let overlaps = "{ const { lanes } = page, times = [];
+        lanes.g.fillText = (text, x, y) => y === 9 && times.push([x, x + lanes.g.measureText(text).width]);
+        lanes.draw(page.cursor, page.node);
+        [times.length > 1, times.filter(([, end], at) => end > (times[at + 1]?.[0] ?? lanes.wide))] }";
+    assert_eq!(browser.eval(overlaps), json!([true, []]));
+}
+
 #[test]
 fn a_hundred_thousand_events_open_at_once_and_scroll() {
     println!(

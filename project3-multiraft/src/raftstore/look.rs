@@ -33,10 +33,11 @@ pub struct PeerReport {
 
 impl PeerReport {
     /// Returns how many entries a member is behind the end of the leader's log. `None` if this peer
-    /// does not lead.
+    /// does not lead, or has not yet heard how much of its log that member has.
     pub fn lag(&self, peer: u64) -> Option<u64> {
         let member = self.members.iter().find(|member| member.id == peer)?;
-        Some(self.last_index.saturating_sub(member.match_index))
+        // A new leader begins with 0 for each member, whatever the member has.
+        (member.match_index > 0).then(|| self.last_index.saturating_sub(member.match_index))
     }
 }
 

@@ -84,6 +84,8 @@ pub struct Monitors {
     /// shows whether the crash has undone the destruction.
     doubted: BTreeSet<(NodeId, u64, u64)>,
     map: regions::Newest,
+    /// The changes of the inspection that is being checked. They stay here if it breaks a rule.
+    changes: Vec<Change>,
 }
 
 impl Monitors {
@@ -155,10 +157,9 @@ impl Monitors {
                 seen.again = true;
                 continue;
             }
-            if let Some(change) = self.observe_peer(node, at, view, coverage)? {
-                let moved = change.view.applied.is_multiple_of(DIGEST_STRIDE);
+            if self.observe_peer(node, at, view, coverage)? {
+                let moved = view.applied.is_multiple_of(DIGEST_STRIDE);
                 seen.digest |= moved && view.digest.is_none() && view.range.is_some();
-                seen.changes.push(change);
             }
         }
         regions::disjoint(
@@ -168,7 +169,13 @@ impl Monitors {
         if !seen.again {
             self.map.has_no_gap()?;
         }
+        seen.changes = self.take_changes();
         Ok(seen)
+    }
+
+    /// Returns the changes of an inspection that has broken a rule, so that the trace can show them.
+    pub(crate) fn take_changes(&mut self) -> Vec<Change> {
+        std::mem::take(&mut self.changes)
     }
 
     // At the first inspection after a start, restores the peers whose destruction was not durable.
@@ -195,37 +202,44 @@ impl Monitors {
         Ok(())
     }
 
+    /// Checks the view of one peer. Returns true if it has changed.
     fn observe_peer(
         &mut self,
         node: NodeId,
         at: Micros,
         view: &RegionView,
         coverage: &mut Coverage,
-    ) -> Outcome<Option<Change>> {
+    ) -> Outcome<bool> {
         let group = self.groups.entry(view.region).or_default();
         // Takes the peer out of the map instead of cloning it, because its log may be long. After a
         // violation, it is not needed again.
         let old = self.peers.remove(&(node, view.region));
         let before = old.as_ref().map(Peer::standing);
         let voters = old.as_ref().map(|old| old.view.voters.clone()).unwrap_or_default();
-        if let Some(old) = &old {
+        let follows = old.as_ref().map_or(Ok(()), |old| {
             old.goes_on(node, view)?;
             Group::leader_appends_only(node, old, view)?;
-            self.promises.kept(node, old.known, view)?;
-            if view.term < old.view.term {
-                group.restarted(node, view);
+            self.promises.kept(node, old.known, view)
+        });
+        match &old {
+            Some(old) if view.term < old.view.term => group.restarted(node, view),
+            None if self.peers.range((node, 0)..=(node, u64::MAX)).next().is_some() => {
+                coverage.hit(coverage::SPLITS);
             }
-        } else if self.peers.range((node, 0)..=(node, u64::MAX)).next().is_some() {
-            coverage.hit(coverage::SPLITS);
+            _ => {}
         }
-        group.matches(node, at, view)?;
+        // The change comes before the verdict, because it is the evidence.
         let (new, change) = Peer::next(old, view, coverage);
+        let has_changed = change.is_some();
+        self.changes.extend(change);
+        follows?;
+        group.matches(node, at, view)?;
         group.elects(node, at, &new, coverage)?;
         group.commits(node, at, before, &new)?;
         group.applies(node, at, view, coverage)?;
         self.peers.insert((node, view.region), new);
         group.is_on_a_majority(node, view.region, &voters, &self.peers, &self.dead)?;
-        Ok(change)
+        Ok(has_changed)
     }
 
     /// Checks a message that a node has sent.

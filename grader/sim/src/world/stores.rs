@@ -184,9 +184,7 @@ impl World<'_, '_> {
         for region in &shown.removed {
             self.trace.line(self.now, || Traced::Gone { n: id, region: *region });
         }
-        let mut seen =
-            self.monitor(|w| w.monitors.observe(id, w.now, asked, shown, &mut w.coverage))?;
-        self.changed(id, &seen);
+        let mut seen = self.observe(id, asked, shown)?;
         if seen.again {
             let look = self.monitors.whole();
             seen = self.look(id, look)?;
@@ -202,23 +200,32 @@ impl World<'_, '_> {
     pub(super) fn look(&mut self, id: NodeId, look: Look) -> Outcome<crate::monitors::Seen> {
         for effect in self.exchange(id, Event::Look, Some(look.clone()))? {
             if let Effect::Inspected(shown) = effect {
-                let seen = self
-                    .monitor(|w| w.monitors.observe(id, w.now, &look, &shown, &mut w.coverage))?;
-                self.changed(id, &seen);
-                return Ok(seen);
+                return self.observe(id, &look, &shown);
             }
         }
         Ok(crate::monitors::Seen::default())
     }
 
-    fn changed(&mut self, id: NodeId, seen: &crate::monitors::Seen) {
-        for change in &seen.changes {
+    /// Lets the monitors check a store's state, and traces its changes, also those that break a rule.
+    fn observe(
+        &mut self,
+        id: NodeId,
+        asked: &Look,
+        shown: &Inspected,
+    ) -> Outcome<crate::monitors::Seen> {
+        let seen = self.monitor(|w| w.monitors.observe(id, w.now, asked, shown, &mut w.coverage));
+        let changes = match &seen {
+            Ok(seen) => &seen.changes,
+            Err(_) => &self.monitors.take_changes(),
+        };
+        for change in changes {
             let view = &change.view;
             let numbers =
                 [4, id, view.region, view.term, view.vote, view.commit, view.applied, view.last];
             self.trace.mix(&numbers, &[]);
             self.trace.line(self.now, || Traced::of_state(id, change));
         }
+        seen
     }
 
     fn job(&mut self, id: NodeId, job: u64, lane: Lane) {

@@ -13,7 +13,7 @@ fn led_by(store: &str) -> String {
 }
 
 /// Returns a JavaScript expression for a part of a store's card.
-fn card(store: &str, rest: &str) -> String {
+pub(super) fn card(store: &str, rest: &str) -> String {
     format!("document.querySelector('.store[aria-label=\"store {store}\"]'){rest}")
 }
 
@@ -47,7 +47,8 @@ fn a_store_is_killed_in_the_browser_and_the_strip_changes() {
         .until(&format!("{} === 'killed'", card(&store, ".querySelector('.state').textContent")));
     browser.until(&format!("{} === 0 && ![...document.querySelectorAll('#strip .region')].some(r => r.dataset.leader === '0')", led_by(&store)));
     let command = browser.eval("document.querySelector('#command').textContent");
-    assert_eq!(command, format!("cargo tinykv ctl kill-store {store}"));
+    let flags = format!("--pd {} --status {}", playground.pd, playground.status);
+    assert_eq!(command, format!("cargo tinykv ctl {flags} kill-store {store}"));
     let events = browser.eval("document.querySelector('#events').textContent").to_string();
     assert!(events.contains(&format!("store {store}: alive, now killed")), "{events}");
     assert!(events.contains(&format!("store {store} led, now store ")), "{events}");
@@ -63,11 +64,11 @@ fn a_store_is_killed_in_the_browser_and_the_strip_changes() {
 }
 
 /// Returns a JavaScript expression for a line of the read-back test.
-fn read_back_line(class: &str) -> String {
+pub(super) fn read_back_line(class: &str) -> String {
     format!("document.querySelector('#read-back .{class}').textContent")
 }
 
-fn click_in_read_back(browser: &mut Browser, label: &str) {
+pub(super) fn click_in_read_back(browser: &mut Browser, label: &str) {
     let buttons = "[...document.querySelectorAll('#read-back button')]";
     browser.eval(&format!("{buttons}.find(b => b.textContent === '{label}').click()"));
 }
@@ -120,7 +121,7 @@ fn the_button_for_a_split_says_if_a_region_begins_there() {
     let press =
         || playground.http(&format!("POST /control/split?key=bob HTTP/1.1\r\n{host}\r\n{token}"));
     let (_, said) = press();
-    assert!(said.starts_with("split: regions "), "{said}");
+    assert!(said.contains(" was split: its left part is now region "), "{said}");
     let (status, said) = press();
     assert!(status.contains("400") && said.contains("already begins there"), "{status}: {said}");
 }

@@ -4,6 +4,7 @@
 mod bench;
 mod ctl;
 pub mod dashboard;
+mod dashboard_facts;
 mod experiments;
 mod garbage;
 mod losses;

@@ -429,7 +429,7 @@ impl Trace {
     /// Returns the trace in the compact notation, for a terminal: one line per event.
     pub fn text(&self) -> String {
         let mut out = String::new();
-        let mut writer = text::Writer::default();
+        let mut writer = text::Writer::of(&self.lines);
         for line in &self.lines {
             let _ = writeln!(out, "{}", writer.line(line));
         }
@@ -451,6 +451,6 @@ pub fn parse(json: &str) -> Vec<Line> {
 
 /// Returns the lines of a trace file in the compact notation.
 pub fn render(lines: &[Line]) -> Vec<String> {
-    let mut writer = text::Writer::default();
+    let mut writer = text::Writer::of(lines);
     lines.iter().map(|line| writer.line(line)).collect()
 }

@@ -3,7 +3,7 @@
 //! `n1@3` is store 1 in term 3, and `5@3` is the entry with index 5 and term 3. The writer
 //! remembers earlier lines, such as the text of message 17. So each line can be read on its own.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Event, Line};
 use crate::cluster::protocol::{Micros, NodeId};
@@ -27,9 +27,25 @@ pub(super) struct Writer {
     calls: BTreeMap<usize, String>,
     faults: BTreeMap<usize, String>,
     clock: Option<String>,
+    /// The clients that make a call. A run may add them after its start.
+    callers: BTreeSet<u64>,
+}
+
+/// Returns a number with its noun, as in `1 store` and `3 stores`.
+fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 impl Writer {
+    /// Creates a writer for these lines.
+    pub fn of(lines: &[Line]) -> Self {
+        let caller = |line: &Line| match line.event {
+            Event::Call { client, .. } => Some(client),
+            _ => None,
+        };
+        Writer { callers: lines.iter().filter_map(caller).collect(), ..Writer::default() }
+    }
+
     pub fn line(&mut self, line: &Line) -> String {
         if let Event::Start { clock, .. } = &line.event {
             self.clock.clone_from(clock);
@@ -44,7 +60,9 @@ impl Writer {
     fn event(&mut self, event: &Event) -> String {
         match event {
             Event::Start { seed, nodes, clients, .. } => {
-                format!("seed {seed}: {} stores, {} clients", nodes.len(), clients.len())
+                self.callers.extend(clients);
+                let (stores, clients) = (nodes.len(), self.callers.len());
+                format!("seed {seed}: {}, {}", count(stores, "store"), count(clients, "client"))
             }
             Event::Open { n, life } => format!("n{n} starts (life {life})"),
             Event::Crash { n, how, lost } => {

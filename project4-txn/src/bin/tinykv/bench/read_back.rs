@@ -40,7 +40,7 @@ pub struct Summary {
     pub unknown: u64,
     /// The longest time for which a client is now waiting for a success.
     pub longest_current_wait: Duration,
-    /// The longest such wait that has ended.
+    /// The longest such wait, as of the end of each operation. That may have failed.
     pub longest_wait: Duration,
 }
 
@@ -142,18 +142,18 @@ impl Load {
         // A check of nothing would count as a success, even if the cluster refuses all writes.
         let is_check =
             rng.random_range(0..100) < CHECK_OPERATIONS_PERCENT && self.summary().acknowledged > 0;
-        let kind = if is_check {
+        let done = if is_check {
             let portion = self.writes().next_portion(self.batch() as u64);
-            self.check(portion).await?;
-            Kind::Scan
+            self.check(portion).await.map(|()| Kind::Scan)
         } else {
-            self.write_new_key().await?;
-            Kind::Insert
+            self.write_new_key().await.map(|()| Kind::Insert)
         };
         let mut writes = self.writes();
-        writes.waiting_since.remove(&client);
+        if done.is_ok() {
+            writes.waiting_since.remove(&client);
+        }
         writes.longest_wait = writes.longest_wait.max(began.elapsed());
-        Ok(kind)
+        done
     }
 
     async fn write_new_key(&self) -> Result<(), OperationError> {

@@ -27,6 +27,7 @@ use super::workloads::{Runner, view_of_bank, view_of_read_back};
 use crate::AnyError;
 use crate::bench::Workload;
 use crate::client::Client;
+use crate::ctl::{DEFAULT_PD, DEFAULT_STATUS};
 use crate::show::bytes;
 
 /// The maximum number of commands in the queue. When it is full, further requests wait.
@@ -104,6 +105,9 @@ impl Control {
     /// Adds the playground's state to a view.
     pub(super) fn add_to(&self, view: &mut Value) {
         view["from"] = "playground".into();
+        view["pd"] = self.pd_addr.get().cloned().into();
+        view["default_pd"] = DEFAULT_PD.into();
+        view["default_status"] = DEFAULT_STATUS.into();
         view["links"] = json!(self.links.all());
         view["bank"] = view_of_bank(&self.bank).into();
         view["read_back"] = view_of_read_back(&self.read_back).into();
@@ -142,8 +146,9 @@ impl Control {
         }
         let at = bytes(at)?;
         let parts = self.client().await?.split(&at).await.map_err(|e| e.to_string())?;
-        let new = parts.iter().map(|region| region.id.to_string()).collect::<Vec<_>>();
-        Ok(format!("split: regions {}", new.join(" and ")))
+        // The right part keeps the id of the region.
+        let [left, right] = &parts[..] else { return Ok("split".into()) };
+        Ok(format!("region {} was split: its left part is now region {}", right.id, left.id))
     }
 }
 

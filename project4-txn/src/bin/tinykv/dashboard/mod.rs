@@ -4,7 +4,8 @@
 //! browser is connected, the server creates a *view* every second. A view is one JSON value with
 //! everything that the page draws. The page compares it with the previous view and lists the
 //! changes. So the server keeps no event log, and a browser that connects late simply sees the
-//! current state.
+//! current state. The page and each view name their [process](PROCESS), and a page that meets another
+//! one loads itself again.
 //!
 //! ```text
 //! browser <── /dashboard/events (server-sent) ── views ──┬─ view: the scheduler's state
@@ -27,7 +28,7 @@ mod view;
 mod workloads;
 
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use axum::extract::State;
@@ -40,7 +41,7 @@ use axum::{Json, Router};
 use futures_util::{Stream, StreamExt as _};
 use multiraft::scheduler::server::Driver;
 use serde_json::Value;
-use standalone::server::{Stop, task};
+use standalone::server::{Stop, SystemClock, task};
 use tokio::sync::watch;
 use tokio_stream::wrappers::WatchStream;
 use txn::server::Watch;
@@ -54,6 +55,11 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// No content from other servers, and no inline scripts or styles.
 const SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
     connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+/// The name of this process. After a restart, a page's token, its history and its last view are
+/// those of a server that is gone.
+static PROCESS: LazyLock<String> =
+    LazyLock::new(|| format!("{}-{}", std::process::id(), SystemClock.unix_millis()));
 
 const HTML: &str = include_str!("page/index.html");
 
@@ -145,7 +151,7 @@ struct Pages {
 }
 
 fn pages(views: watch::Sender<String>, token: &str, stop: Stop) -> Router {
-    let html = HTML.replace("{token}", token).into();
+    let html = HTML.replace("{token}", token).replace("{process}", &PROCESS).into();
     let mut router = Router::new().route("/", get(page)).route("/dashboard/events", get(events));
     for (path, kind, text) in FILES {
         let file = async move || ([(CONTENT_TYPE, kind)], crate::launcher::reword(text));
@@ -165,6 +171,6 @@ async fn events(
 ) -> Sse<impl Stream<Item = Result<Event, Infallible>> + Send> {
     // Wait for the next view. The last one may be old if no browser was connected.
     let views = WatchStream::from_changes(pages.views.subscribe());
-    let events = views.map(|view| Ok(Event::default().data(view)));
+    let events = views.map(|view| Ok(Event::default().id(&*PROCESS).data(view)));
     Sse::new(events.take_until(pages.stop.stopped())).keep_alive(KeepAlive::default())
 }

@@ -23,16 +23,16 @@ const METRICS_TIMEOUT: Duration = Duration::from_millis(700);
 /// Returns the metrics of a store.
 pub(super) async fn of(watch: &Watch) -> Value {
     let peers = watch.peers().await;
-    let lags = peers.iter().flat_map(|peer| {
-        peer.region.peers.iter().filter_map(|member| {
-            Some((member.id, peer.lag(member.id).filter(|_| member.id != peer.me.id)?))
-        })
+    let followers = peers.iter().filter(|peer| peer.leads).flat_map(|peer| {
+        let others = peer.region.peers.iter().filter(|member| member.id != peer.me.id);
+        others.map(|member| (member.id, peer.lag(member.id)))
     });
-    let lags: Vec<(u64, u64)> = lags.collect();
+    let lags: Vec<(u64, Option<u64>)> = followers.collect();
     let metrics = watch.metrics();
     let family = |name: &str| metrics.iter().find(|family| family.name() == name);
     json!({
-        "lag": lags.iter().map(|(_, lag)| lag).sum::<u64>(),
+        "lag": lags.iter().filter_map(|(_, lag)| *lag).sum::<u64>(),
+        "unknown_lags": lags.iter().filter(|(_, lag)| lag.is_none()).count(),
         // By peer, so that the page can show each follower of a region.
         "lags": lags,
         "certificate": standalone::server::expiry::warning(),

@@ -178,7 +178,7 @@ fn region_view(region: &Region, leader: u64, size_mib: Option<u64>, peers: Vec<V
         "id": region.id,
         "start": bound(&region.start_key),
         "end": bound(&region.end_key),
-        "tail": region.start_key == TAIL_START[..],
+        "tail": region.start_key >= TAIL_START[..] && region.end_key.is_empty(),
         "epoch": format!("{}:{}", epoch.conf_ver, epoch.version),
         "leader": leader,
         "size_mib": size_mib,

@@ -2,32 +2,58 @@
 import { el, text } from './dom.js';
 
 export function controls(token, bar, command, result) {
-  const show = (words) => {
-    bar.hidden = false;
-    text(command, `cargo tinykv ${words}`);
+  let view = null;
+
+  // The addresses of this playground, unless they are the default ones.
+  const flags = (program) => {
+    const words = [];
+    if (view?.pd && view.pd !== view.default_pd) words.push('--pd', quote(view.pd));
+    if (program === 'ctl' && location.host !== view?.default_status) words.push('--status', quote(location.host));
+    return words;
   };
-  const act = async (path, words) => {
-    show(words);
-    result.className = '';
-    text(result, 'sent');
+  // `words` are the arguments of `tinykv ctl`; after a `!`, they are the arguments of `tinykv`.
+  const commandLine = (words) => {
+    const [program, ...rest] = (words.startsWith('!') ? words.slice(1) : `ctl ${words}`).split(' ');
+    return ['cargo tinykv', program, ...flags(program), ...rest].join(' ');
+  };
+  // A command and its result are always set together.
+  const show = (line, said = '', isBad = false) => {
+    bar.hidden = false;
+    text(command, line);
+    text(result, said);
+    result.className = isBad ? 'bad' : '';
+  };
+  const act = async (path, line) => {
+    show(line, 'sent');
     try {
       const answer = await fetch(`/control/${path}`, { method: 'POST', headers: { 'x-tinykv-token': token } });
       const said = (await answer.text()).trim();
-      result.className = answer.ok ? '' : 'bad';
-      text(result, said || (answer.ok ? 'done' : `refused (${answer.status})`));
+      show(line, said || (answer.ok ? 'done' : `refused (${answer.status})`), !answer.ok);
     } catch (error) {
-      result.className = 'bad';
-      text(result, `no answer: ${error.message}`);
+      show(line, `no answer: ${error.message}`, true);
     }
   };
   const now = (value) => (typeof value === 'function' ? value() : value);
-  // `words` are the arguments of `tinykv ctl`; after a `!`, they are the arguments of `tinykv`.
   const button = (label, path, words, style = '') => {
-    const typed = () => (now(words).startsWith('!') ? now(words).slice(1) : `ctl ${now(words)}`);
-    const preview = () => show(typed());
-    return el('button', { class: `do ${style}`, type: 'button', title: '', onclick: () => act(now(path), typed()), onfocus: preview, onmouseenter: preview }, label);
+    const preview = () => {
+      const line = commandLine(now(words));
+      if (line !== command.textContent) show(line);
+    };
+    const press = ({ currentTarget, detail }) => {
+      const isSecondClick = detail > 1;
+      if (!isSecondClick && currentTarget.ariaDisabled !== 'true') act(now(path), commandLine(now(words)));
+    };
+    return el('button', { class: `do ${style}`, type: 'button', title: '', onclick: press, onfocus: preview, onmouseenter: preview }, label);
   };
-  return { button, show };
+  const follow = (next) => {
+    view = next;
+  };
+  return { button, follow };
+}
+
+// Returns a text as one word of a shell.
+export function quote(word) {
+  return /^[\w.,:/-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
 export function readBackButtons(box, control) {

@@ -66,3 +66,7 @@ export function number(value, digits = 0) {
   if (value === null || value === undefined || Number.isNaN(value)) return '-';
   return value.toLocaleString('en', { maximumFractionDigits: digits });
 }
+
+export function entries(count) {
+  return count === 1 ? '1 entry' : `${number(count)} entries`;
+}

@@ -16,9 +16,11 @@ export function compare(before, after) {
   const known = new Map(before.stores.map((store) => [store.id, store]));
   for (const store of after.stores) {
     const was = known.get(store.id);
+    known.delete(store.id);
     if (!was) say(`store ${store.id} has joined`);
     else if (condition(was) !== condition(store)) say(`store ${store.id}: ${condition(was)}, now ${condition(store)}`, condition(store) !== 'alive');
   }
+  for (const gone of known.values()) say(`store ${gone.id} was removed from the cluster`);
   for (const [a, b] of after.links) if (!has(before.links, a, b)) say(`the link between stores ${a} and ${b} is cut`, true);
   for (const [a, b] of before.links) if (!has(after.links, a, b)) say(`the link between stores ${a} and ${b} is restored`);
   return said;
@@ -38,9 +40,10 @@ function created(region, before, after, say) {
 
 function changed(was, region, say) {
   if (was.leader !== region.leader) {
+    const former = was.leader || was.deadLeader;
     if (region.leader === 0) say(`region ${region.id}: no known leader`, true);
-    else if (was.leader === 0) say(`region ${region.id}: store ${region.leader} leads`);
-    else say(`region ${region.id}: store ${was.leader} led, now store ${region.leader}`);
+    else if (!former || former === region.leader) say(`region ${region.id}: store ${region.leader} leads`);
+    else say(`region ${region.id}: store ${former} led, now store ${region.leader}`);
   }
   const old = new Map(was.peers.map((peer) => [peer.id, peer]));
   for (const peer of region.peers) {

@@ -6,13 +6,14 @@ import { duration, el, keyed, meet, number, text } from './dom.js';
 import { operators } from './operators.js';
 import { rates, together } from './rates.js';
 import { drawReadBack } from './readback.js';
-import { condition, stores } from './stores.js';
+import { condition, forgetDeadLeaders, lackOfMajority, stores } from './stores.js';
 import { details, strip } from './strip.js';
 
 const EVENTS = 200; // the maximum number of events on the page
 const SILENCE = 5000; // the milliseconds without a view after which the data is out of date
 const by = (id) => document.getElementById(id);
 const token = document.querySelector('meta[name="token"]').content;
+const serverProcess = document.querySelector('meta[name="process"]').content;
 const control = token ? controls(token, by('bar'), by('command'), by('result')) : null;
 const happened = [];
 let before = null;
@@ -33,7 +34,7 @@ function draw(view, pace) {
   details(by('region'), view.regions.find((region) => region.id === selected), view, control);
   stores(by('stores'), view, pace, control);
   if (control) actions(by('actions'), view, control);
-  if (control) drawReadBack(by('read-back'), view.read_back);
+  if (control) drawReadBack(by('read-back'), view.read_back, lackOfMajority(view));
   operators(by('running'), by('ended'), view);
   const members = (view.members ?? []).map((one) => `${one.address} ${one.leads ? 'leads' : one.active ? 'follows' : 'does not take part'}`);
   by('members').hidden = !members.length;
@@ -54,6 +55,8 @@ function take(view) {
   keyed(by('warnings'), warnings, (words) => words, (words) => el('li', { class: 'bad' }, words));
   if (view.error) return stale(view.error);
   meet(view.stores);
+  forgetDeadLeaders(view);
+  control?.follow(view);
   // Set this first, so that a view that cannot be drawn does not affect the next one.
   const earlier = before;
   before = view;
@@ -102,6 +105,10 @@ const watch = () => setTimeout(stale, SILENCE, 'the server does not answer');
 let silence = watch();
 const source = new EventSource('/dashboard/events');
 source.onmessage = (message) => {
+  if (message.lastEventId !== serverProcess) {
+    source.close();
+    return location.reload();
+  }
   clearTimeout(silence);
   silence = watch();
   take(JSON.parse(message.data));

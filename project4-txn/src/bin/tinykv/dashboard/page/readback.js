@@ -32,12 +32,14 @@ let previous = null;
  * Takes the next view's run, and draws it.
  * @param {HTMLElement} box
  * @param {ReadBack | null} run Null before the first run.
+ * @param {string} obstacle A sentence on a region without a majority, or "".
  */
-export function drawReadBack(box, run) {
+export function drawReadBack(box, run, obstacle) {
   if (!run) return;
   remember(run);
   drawBars(part(box, '.bars'));
-  write(part(box, '.now'), describeState(run));
+  const isStuck = isPaused(run) || run.error !== null;
+  write(part(box, '.now'), `${describeState(run)} ${isStuck ? obstacle : ''}`.trim());
   write(part(box, '.counts'), describeCounts(run));
   write(part(box, '.verdict'), run.error ?? 'Nothing was lost.');
   part(box, '.now').classList.toggle('bad', isPaused(run));

@@ -1,5 +1,5 @@
 // The cards of the stores.
-import { el, keyed, number, paint, size, text } from './dom.js';
+import { el, entries, keyed, number, paint, size, text } from './dom.js';
 
 const ROWS = ['regions', 'leads', 'data', 'disk', 'heard', 'reads', 'writes', 'log', 'lag', 'locks'];
 const NAMES = {
@@ -13,6 +13,7 @@ export function stores(box, view, rates, control) {
     paint(card, store.id);
     card.classList.toggle('away', state !== 'alive');
     text(card.querySelector('.name'), `store ${store.id}`);
+    text(card.querySelector('code'), store.address);
     text(card.querySelector('.state'), state === 'alive' && store.short_of_space ? 'disk almost full' : state);
     const rate = rates.get(store.id);
     const values = {
@@ -21,12 +22,13 @@ export function stores(box, view, rates, control) {
       heard: store.silent_ms === null ? 'this store' : `${(store.silent_ms / 1000).toFixed(1)} s ago`,
       reads: rate ? pace(rate.reads) : '-', writes: rate ? pace(rate.writes) : '-',
       log: rate && rate.append.mean !== null ? `${number(rate.append.mean, 2)} ms` : '-',
-      lag: store.numbers ? `${number(store.numbers.lag)} entries` : '-',
+      lag: store.numbers ? lag(store.numbers) : '-',
       locks: store.numbers ? number(store.numbers.old_locks) : '-',
     };
     for (const row of ROWS) text(card.querySelector(`.v-${row}`), values[row]);
     if (control) {
-      for (const button of card.querySelectorAll('button[data-when]')) button.disabled = (button.dataset.when === 'runs') !== (store.runs === true);
+      // With `disabled`, a button would lose the focus.
+      for (const button of card.querySelectorAll('button[data-when]')) button.ariaDisabled = (button.dataset.when === 'runs') !== (store.runs === true);
       links(card, store, view, control);
     }
   });
@@ -35,6 +37,37 @@ export function stores(box, view, rates, control) {
 function pace(times) {
   const p99 = times.p99 === null ? '' : `, ${number(times.p99, 1)} ms`;
   return `${number(times.rate)}/s${p99}`;
+}
+
+function lag({ lag: known, unknown_lags: unknown }) {
+  if (!unknown) return entries(known);
+  return `${entries(known)}, ${number(unknown)} unknown`;
+}
+
+function isUp(store) {
+  return store.runs !== false && store.health === 'Alive';
+}
+
+// The scheduler keeps a region's last leader until another one reports. But a store that is down leads nothing.
+export function forgetDeadLeaders(view) {
+  for (const store of view.stores.filter((one) => !isUp(one))) {
+    store.leaders = 0;
+    for (const region of view.regions.filter((one) => one.leader === store.id)) {
+      region.deadLeader = store.id;
+      region.leader = 0;
+    }
+  }
+}
+
+// Returns a sentence about the first region that has too few voters left, or ''.
+export function lackOfMajority(view) {
+  const down = new Set(view.stores.filter((store) => !isUp(store)).map((store) => store.id));
+  for (const region of view.regions) {
+    const voters = region.peers.filter((peer) => peer.role === 'voter');
+    const lost = voters.filter((peer) => down.has(peer.store)).length;
+    if (2 * lost >= voters.length) return `Region ${region.id} has no majority: ${lost} of its ${voters.length} stores are down.`;
+  }
+  return '';
 }
 
 export function condition(store) {
@@ -48,7 +81,7 @@ function make(store, control) {
   const rows = ROWS.map((row) => el('tr', {}, el('th', { scope: 'row' }, NAMES[row]), el('td', { class: `v-${row}` })));
   const card = el('article', { class: 'store', 'aria-label': `store ${store.id}` },
     el('h3', {}, el('span', { class: 'name' }), el('span', { class: 'state' })),
-    el('code', {}, store.address), el('table', {}, el('tbody', {}, ...rows)));
+    el('code'), el('table', {}, el('tbody', {}, ...rows)));
   if (control) {
     const button = (label, what, when, style = '') => {
       const made = control.button(label, `stores/${store.id}/${what}`, `${what}-store ${store.id}`, style);
@@ -64,9 +97,15 @@ function make(store, control) {
 // One button per pair of stores, on the card of the store with the lower id.
 function links(card, store, view, control) {
   const others = view.stores.filter((other) => other.id > store.id);
-  const isCut = (other) => view.links.some(([a, b]) => a === store.id && b === other.id);
-  const key = (other) => `${other.id}-${isCut(other)}`;
-  keyed(card.querySelector('.links'), others, key, (other) => (isCut(other)
-    ? control.button(`mend link to ${other.id}`, `links/${store.id}/${other.id}/mend`, `mend-link ${store.id} ${other.id}`)
-    : control.button(`cut link to ${other.id}`, `links/${store.id}/${other.id}/cut`, `cut-link ${store.id} ${other.id}`, 'danger')));
+  const makeButton = (other) => {
+    const verb = () => button.dataset.verb;
+    const button = control.button('', () => `links/${store.id}/${other.id}/${verb()}`, () => `${verb()}-link ${store.id} ${other.id}`);
+    return button;
+  };
+  keyed(card.querySelector('.links'), others, (other) => other.id, makeButton, (button, other) => {
+    const isCut = view.links.some(([a, b]) => a === store.id && b === other.id);
+    button.dataset.verb = isCut ? 'mend' : 'cut';
+    button.classList.toggle('danger', !isCut);
+    text(button, `${button.dataset.verb} link to ${other.id}`);
+  });
 }

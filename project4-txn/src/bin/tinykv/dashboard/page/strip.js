@@ -1,5 +1,6 @@
 // The key space and the selected region.
-import { el, keyed, number, paint, size, text } from './dom.js';
+import { quote } from './control.js';
+import { el, entries, keyed, paint, size, text } from './dom.js';
 
 const MANY = 28; // with more regions, there is no room for labels
 
@@ -16,17 +17,27 @@ export function strip(box, view, selected, choose) {
     const who = led ? `led by store ${region.leader}` : 'no known leader';
     child.setAttribute('aria-label', `region ${region.id}, from ${key(region.start)} to ${key(region.end, 'the end')}, ${who}, ${size(region.size_mib)}, peers on stores ${region.peers.map((peer) => peer.store).join(', ')}`);
     child.title = `region ${region.id} [${key(region.start)}, ${key(region.end, 'end')}) ${who}`;
-    text(child.querySelector('b'), region.tail ? `${region.id} (tail)` : `region ${region.id}`);
     const [from, about] = child.querySelectorAll('span.words');
     text(from, `from ${key(region.start)}`);
     text(about, `${led ? `store ${region.leader}` : 'no leader'}, ${size(region.size_mib)}`);
     keyed(child.querySelector('.peers'), region.peers, (peer) => peer.id, () => el('i'), (dot, peer) => drawPeer(dot, peer, region));
   });
+  // The widths are known only now.
+  if (view.regions.length <= MANY) view.regions.forEach((region, at) => label(box.children[at], region));
+}
+
+// Shows only what fits, because a number that is cut reads as another one.
+function label(child, region) {
+  const fits = (part) => part.scrollWidth <= part.clientWidth;
+  const name = child.querySelector('b');
+  text(name, region.tail ? `${region.id} (tail)` : `region ${region.id}`);
+  if (!fits(name)) text(name, String(region.id));
+  for (const part of [name, child.querySelector('.about'), child.querySelector('.peers')]) part.classList.toggle('cut', !fits(part));
 }
 
 function make(region, choose) {
   const child = el('button', { class: 'region', type: 'button', onclick: () => choose(region.id) },
-    el('b'), el('span', { class: 'words' }), el('span', { class: 'words' }), el('span', { class: 'peers' }));
+    el('b'), el('span', { class: 'words' }), el('span', { class: 'words about' }), el('span', { class: 'peers' }));
   flash(child);
   return child;
 }
@@ -46,8 +57,10 @@ function drawPeer(dot, peer, region) {
 
 function about(peer, region) {
   const words = [peer.store === region.leader ? 'leads' : peer.role];
-  if (peer.state !== 'ok') words.push(peer.state === 'down' ? 'not reachable' : 'waiting for a snapshot');
-  if (peer.lag) words.push(`${number(peer.lag)} entries behind`);
+  if (peer.state === 'down') words.push('not reachable');
+  // The scheduler also counts a copy as pending if a new leader has not heard from it.
+  if (peer.state === 'pending') words.push(peer.lag === null ? 'lag unknown' : 'waiting for a snapshot');
+  if (peer.lag) words.push(`${entries(peer.lag)} behind`);
   return words.join(', ');
 }
 
@@ -63,13 +76,14 @@ export function details(box, region, view, control) {
     return;
   }
   const facts = `region ${region.id}  [${key(region.start)}, ${key(region.end, 'the end')})  epoch ${region.epoch}  ${size(region.size_mib)}`;
-  // Create the buttons only after a change, so that a click never misses.
-  const shown = JSON.stringify([region.id, region.leader, region.peers.map((peer) => [peer.id, peer.role])]);
-  if (box.dataset.shown !== shown) {
-    box.dataset.shown = shown;
+  // The field and the buttons stay while their region is selected, and keep their text and the focus.
+  if (box.dataset.shown !== String(region.id)) {
+    box.dataset.shown = region.id;
     box.replaceChildren(el('b'), el('span', { class: 'peers' }));
-    if (control) box.append(regionButtons(region, control));
+    if (control) box.append(el('span', { class: 'buttons leaders' }));
+    if (control && !region.tail) box.append(splitField(control));
   }
+  if (control) leaderButtons(box.querySelector('.leaders'), region, control);
   text(box.querySelector('b'), facts);
   keyed(box.querySelector('.peers'), region.peers, (peer) => peer.id, () => el('span', {}, el('i'), ' ', el('span'), '  '), (item, peer) => {
     drawPeer(item.querySelector('i'), peer, region);
@@ -77,16 +91,17 @@ export function details(box, region, view, control) {
   });
 }
 
-function regionButtons(region, control) {
-  const buttons = el('span', { class: 'buttons' });
-  for (const peer of region.peers) {
-    if (peer.store !== region.leader && peer.role === 'voter') {
-      buttons.append(control.button(`make store ${peer.store} the leader`, `regions/${region.id}/transfer-leader/${peer.store}`, `transfer-leader ${region.id} ${peer.store}`));
-    }
-  }
-  if (!region.tail) {
-    const at = el('input', { 'aria-label': 'split at this key', placeholder: 'key' });
-    buttons.append(at, control.button('split there', () => `split?key=${encodeURIComponent(at.value)}`, () => `split ${at.value || 'KEY'}`));
-  }
-  return buttons;
+function leaderButtons(box, region, control) {
+  const voters = region.peers.filter((peer) => peer.role === 'voter');
+  const makeButton = ({ store }) => control.button(`make store ${store} the leader`, `regions/${region.id}/transfer-leader/${store}`, `transfer-leader ${region.id} ${store}`);
+  keyed(box, voters, (peer) => peer.store, makeButton, (button, peer) => {
+    button.ariaDisabled = peer.store === region.leader;
+  });
+}
+
+// The key may be in another region than the selected one. The result names the region that was split.
+function splitField(control) {
+  const at = el('input', { 'aria-label': 'split at this key', placeholder: 'any key' });
+  const words = () => `split ${at.value.startsWith('-') ? '-- ' : ''}${quote(at.value || 'KEY')}`;
+  return el('span', { class: 'buttons' }, at, control.button('split its region', () => `split?key=${encodeURIComponent(at.value)}`, words));
 }
