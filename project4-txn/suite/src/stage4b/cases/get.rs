@@ -94,7 +94,8 @@ fn expected(call: &Call) -> Expected<GetRequest> {
 }
 
 fn unlocked(choices: &mut Choices) -> Case<GetRequest> {
-    let key = other_records(choices);
+    let mut key = other_records(choices);
+    key.add_commit((50, 55), choices.of(&[None, Some(Intent::EmptyPut)]));
     Case::new(key, get(KEY, choices.of(&[START, COMMIT, 9, Ts::MAX])))
 }
 

@@ -1,7 +1,7 @@
 //! The outcome of an async commit depends on the state of each secondary, on the order of the
 //! `min_commit_ts`, and on whether the secondaries are in one region or in several.
 
-use proto::kvrpcpb::{Action, CheckTxnStatusRequest, CheckTxnStatusResponse};
+use proto::kvrpcpb::{CheckTxnStatusRequest, CheckTxnStatusResponse};
 use sim::contract::Check;
 use sim::failure::Outcome;
 
@@ -95,7 +95,6 @@ fn expected(call: &Call) -> Expected<CheckTxnStatusRequest> {
         response.commit_version = commit;
     } else if after.at(KEY).owned_by(START) {
         roll_back(KEY, after.key(KEY), START);
-        response.set_action(Action::TtlExpireRollback);
     }
     (response, after)
 }

@@ -68,7 +68,6 @@ pub(super) fn roll_back(name: &[u8], key: &mut Key, start: Ts) {
     key.protected.extend(may_be_primary.then_some(start));
     if let Some(other) = &mut key.lock
         && other.secondaries.is_some()
-        && other.min_commit <= start
     {
         other.rollbacks.push(start);
     }
