@@ -7,6 +7,7 @@ mod cause;
 mod project4 {
     mod elsewhere;
     pub mod subject;
+    #[allow(dead_code, reason = "only the tests of project 4 set the clock")]
     mod time;
     mod tricky;
 }

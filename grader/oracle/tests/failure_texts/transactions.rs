@@ -88,9 +88,9 @@ fn a_status_check_shows_its_times_in_milliseconds() {
     let make = || Mistaken(Mistake::ExpiresAtCallersStart, Store::default());
     let parts = [
         "lock_ts: 20 (0 ms)",
-        "current_ts: 786694144 (3001 ms)",
-        "ttl 3000",
-        "expected: TtlExpireRollback",
+        "caller_start_ts: 3145728000 (12000 ms), current_ts: 30 (0 ms)",
+        "If the lock has expired at `current_ts`",
+        "expected: NoAction, commit_version 0, lock_ttl 3000",
     ];
     fails_with(make, "every_small_status_check_keeps_the_contracts", &parts);
 }

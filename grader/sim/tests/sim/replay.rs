@@ -62,7 +62,15 @@ pub fn a_failing_plan_is_made_shorter() {
     println!("{failure}\n{faults} faults became:\n{plan}");
     let left = plan.lines().filter(|line| line.starts_with("  t=")).count();
     assert!(left < faults / 2, "{left} of {faults} faults are left");
-    assert!(matches!(findings.trace.lines().last().unwrap().event, Event::Violation { .. }));
+    let lines = findings.trace.lines();
+    assert!(matches!(lines.last().unwrap().event, Event::Violation { .. }));
+    // The trace shows the commit index that the failure names.
+    let last_state = lines.iter().rev().find_map(|line| match line.event {
+        Event::State { commit, .. } => Some(commit),
+        _ => None,
+    });
+    let named = format!("moved its commit index to {}@", last_state.unwrap());
+    assert!(failure.to_string().contains(&named), "the failure does not say: {named}");
 }
 
 pub fn the_trace_reads_back() {
