@@ -116,8 +116,34 @@ function arrangeSidebar() {
     contents.querySelector(".active")?.scrollIntoView({ block: "nearest" });
 }
 
+// Returns the anchor of the section that the reader sees. Both languages have the English anchors.
+function currentAnchor() {
+    const isChinese = document.documentElement.lang === "zh-CN";
+    const shared = isChinese ? "main a[id]" : "main :is(h2, h3, h4, a)[id]";
+    const anchors = [...document.querySelectorAll(shared)].filter((it) => !it.closest("details:not([open])"));
+    const top = (anchor) => anchor.getBoundingClientRect().top;
+    const target = anchors.find((anchor) => `#${anchor.id}` === location.hash);
+    if (target && top(target) >= -1 && top(target) < innerHeight) return target;
+    return scrollY > 0 ? anchors.findLast((anchor) => top(anchor) < innerHeight / 4) : undefined;
+}
+
+function leadTwinToSection() {
+    const twin = document.querySelector(".twin");
+    for (const kind of ["pointerdown", "click"]) {
+        twin?.addEventListener(kind, () => (twin.hash = currentAnchor()?.id ?? ""));
+    }
+}
+
+// mdBook turns the page with these keys, even if the focus is on a box that they would scroll.
+function keepArrowsInWideBoxes(press) {
+    const isArrow = press.key === "ArrowLeft" || press.key === "ArrowRight";
+    if (isArrow && press.target.scrollWidth > press.target.clientWidth) press.stopPropagation();
+}
+
 keepTwoThemes();
 arrangeSidebar();
+leadTwinToSection();
+document.querySelector("main")?.addEventListener("keydown", keepArrowsInWideBoxes);
 window.addEventListener("load", () => {
     markWideBoxes();
     unfoldTarget();

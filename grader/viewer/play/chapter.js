@@ -22,6 +22,9 @@ const NEAR = { rootMargin: "100% 0px" };
 /** @type {HTMLIFrameElement[]} */
 const gameFrames = [];
 
+/** @type {Map<string, HTMLElement>} The box of each puzzle, with its button or its game. */
+const puzzleBoxes = new Map();
+
 /**
  * Puts the image of a still into a figure. The attribute `loading` would be simpler than an
  * observer, but Chromium ignores it in a page from a disk.
@@ -46,7 +49,25 @@ function showStill(image) {
 /** @param {Element} block A block of code. */
 function offerPuzzle(block) {
   const puzzle = block.querySelector("code")?.textContent?.match(PUZZLE_COMMAND)?.[1];
-  if (puzzle) block.before(drawButton(`Play this puzzle ${starsOf(puzzle)}`, `puzzle=${puzzle}`));
+  if (!puzzle) return;
+  const box = drawButton(`Play this puzzle ${starsOf(puzzle)}`, `puzzle=${puzzle}`);
+  block.before(box);
+  puzzleBoxes.set(puzzle, box);
+}
+
+/**
+ * Goes to the section of a puzzle, and opens its game if that is on this page.
+ * @param {string} puzzle
+ */
+function goToPuzzle(puzzle) {
+  const box = puzzleBoxes.get(puzzle);
+  if (!box) {
+    location.href = `${BOOK_ROOT}break-it.html#${encodeURIComponent(puzzle)}`;
+    return;
+  }
+  history.pushState(null, "", `#${puzzle}`);
+  box.querySelector("button")?.click();
+  box.scrollIntoView({ block: "end" });
 }
 
 /** @param {Element} block An element that names its stages in `data-practice`. */
@@ -105,13 +126,16 @@ function tellTheme() {
 }
 
 /**
- * Answers a new frame, which asks for the theme. If a web space blocks the frame, it never asks,
- * and the image of its still stays visible.
+ * Answers a frame, which asks for the next puzzle, or for the theme when it is new. If a web space
+ * blocks the frame, it never asks, and the image of its still stays visible.
  * @param {MessageEvent} event
  */
-function welcomeFrame({ source }) {
+function answerFrame({ source, data }) {
+  const frame = gameFrames.find((frame) => frame.contentWindow === source);
+  if (!frame) return;
+  if (typeof data?.puzzle === "string") goToPuzzle(data.puzzle);
   tellTheme();
-  gameFrames.find((frame) => frame.contentWindow === source)?.classList.add("ready");
+  frame.classList.add("ready");
 }
 
 document.querySelectorAll("main [data-still]").forEach(showStill);
@@ -119,4 +143,4 @@ document.querySelectorAll("main pre").forEach(offerPuzzle);
 document.querySelectorAll("main [data-practice]").forEach(offerPractice);
 
 new MutationObserver(tellTheme).observe(document.documentElement, { attributeFilter: ["class"] });
-addEventListener("message", welcomeFrame);
+addEventListener("message", answerFrame);

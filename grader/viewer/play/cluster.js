@@ -133,7 +133,7 @@ function drawRegionGrid({ regions, stores }, style) {
   grid.classList.toggle("lone", stores.length === 1 && regions.length === 1);
   grid.style.setProperty("--stores", String(stores.length));
   const columns = `repeat(${regions.length}, minmax(${CLUSTER_WIDTHS.region}px, 1fr))`;
-  grid.style.gridTemplateColumns = `${CLUSTER_WIDTHS.names}px ${columns}`;
+  grid.style.gridTemplateColumns = `var(--names, ${CLUSTER_WIDTHS.names}px) ${columns}`;
 
   for (const store of stores) {
     const shelf = span(store.states.includes("down") ? "shelf down" : "shelf");

@@ -5,7 +5,7 @@
 
 import { BoardView } from "./board.js";
 import { drawCaption } from "./caption.js";
-import { clamp, make, scroller } from "./dom.js";
+import { clamp, make, noteWideFigures, scroller } from "./dom.js";
 import { NO_TURNS, scriptUpTo, turnAtLine } from "./turns.js";
 /** @import { Engine, Played } from "./types.js" */
 
@@ -96,6 +96,7 @@ export class Comparison {
     const isNext = offset > 0;
     this.withoutRule.view.draw(withoutRule.board, isNext);
     this.withRule.view.draw(withRule.board, isNext);
+    noteWideFigures(this.sides);
     dialog.ariaBusy = "false";
   }
 

@@ -37,6 +37,17 @@ export function scroller(className, ariaLabel, ...children) {
 }
 
 /**
+ * Says so below each figure in `root` that is wider than its box. A phone shows no scroll bar.
+ * @param {Element} root Must be on the page.
+ */
+export function noteWideFigures(root) {
+  for (const box of root.querySelectorAll(".store")) {
+    if (box.scrollWidth <= box.clientWidth) continue;
+    box.after(make("p", { className: "overflow" }, "↔ Scroll sideways for the rest."));
+  }
+}
+
+/**
  * Creates a paragraph that begins in bold.
  * @param {string} title
  * @param {(Node | string)[]} children

@@ -16,7 +16,8 @@ import { TOUR_WORDS, TourView } from "./tour.js";
  */
 const data = JSON.parse(document.getElementById("data")?.textContent ?? "");
 
-let hasTour = false;
+/** @type {TourView | null} */
+let shownTour = null;
 
 /** Returns the labels of a tour, in the language of front.html. */
 function readTourWords() {
@@ -35,8 +36,13 @@ function followAddress() {
     location.replace(`overview.html#${anchor}`);
     return;
   }
-  if (isSection && hasTour) return;
-  showTour(new TourView(data, address, readTourWords()));
+  // A section's address has no step, so its entry in the browser's history keeps that.
+  if (isSection && shownTour) {
+    history.replaceState({ tour: shownTour.anchor().slice(1) }, "");
+    return;
+  }
+  const place = isSection ? new URLSearchParams(history.state?.tour) : address;
+  showTour(new TourView(data, place, readTourWords()));
 }
 
 /** @param {TourView} view */
@@ -53,11 +59,11 @@ function showTour(view) {
   passToTwin(view.anchor());
 
   // The reader may have come from a card, which is below the tour.
-  if (hasTour) {
+  if (shownTour) {
     scrollTo(0, 0);
     view.next.focus({ preventScroll: true });
   }
-  hasTour = true;
+  shownTour = view;
 }
 
 /**

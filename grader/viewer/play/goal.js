@@ -81,6 +81,9 @@ export class Goal {
   /** Goes back to the puzzle's opening. The player that shows this goal sets it. */
   restart = () => {};
 
+  /** Is called when the reader has won a star. */
+  onReward = () => {};
+
   /** The player puts this below the goal. */
   hint = new Hint({
     restart: () => this.restart(),
@@ -113,6 +116,7 @@ export class Goal {
     if (stars <= (before?.stars ?? 0)) return;
     this.earned = Math.max(this.earned, stars);
     recordStars(this.puzzle.name, stars);
+    this.onReward();
   }
 
   /**

@@ -5,12 +5,13 @@
 //   #tour=NAME         a tour; without a name, the first one; it may be followed by `&step=NUMBER`
 //   #example=NAME      a script of docs/scripts, at its end; with `&rewind`, at its start
 //   #still=NAME        the same script, at the move of its still
-//   #puzzle=NAME       a puzzle
+//   #puzzle=NAME       a puzzle; with `&lang=zh`, its links lead back to the Chinese front page
 //   #script=TEXT       a game that a reader has shared; it may follow `puzzle=NAME&`
 //   #practice=STAGES   questions about these stages, which commas separate
 //
 // The page stands alone, or in a frame that chapter.js has put into a chapter. Each new address
-// gets a new player, so the browser's history works without any further state.
+// gets a new player. The only further state is the reader's moves in a puzzle, which its entry in the
+// browser's history keeps.
 
 import { make, titled } from "./dom.js";
 import { Goal, bestStars, drawStars, titleOf } from "./goal.js";
@@ -58,10 +59,21 @@ function hashOf(parts) {
 function openAddress() {
   const address = new URLSearchParams(location.hash.slice(1));
   drawContents();
+  document.querySelector("h1 a")?.setAttribute("href", frontPageOf(address));
   const stages = address.get("practice");
   if (stages !== null) openPractice(stages.split(",").filter(Boolean));
   else if (address.has("tour")) openTour(address);
   else openGame(address);
+}
+
+/** @param {URLSearchParams} address */
+function isFromChinese(address) {
+  return address.get("lang") === "zh";
+}
+
+/** @param {URLSearchParams} address */
+function frontPageOf(address) {
+  return isFromChinese(address) ? "zh/index.html" : "index.html";
 }
 
 /** @param {URLSearchParams} address */
@@ -84,18 +96,19 @@ function openGame(address) {
   const example = findExample(address.get("example") ?? address.get("still"));
   const script = address.get("script") ?? example?.script ?? puzzle?.opening ?? "";
 
-  const player = createPlayer(script, puzzle);
+  const player = createPlayer(script, puzzle, address);
   player.name = puzzle?.name ?? example?.name ?? player.name;
   setTitle(titleOf(player.name));
   // A shared solution must not give away its end before the reader has seen the goal.
   const isSharedSolution = puzzle !== undefined && address.has("script");
   if (address.has("rewind") || isSharedSolution) player.beginsAt = 0;
+  if (puzzle && !isSharedSolution) keepMoves(player);
   if (example && address.has("still")) {
     player.beginsAt = data.stills[example.name]?.at ?? Infinity;
     player.replayed = scriptUpTo(data.outlines[example.name].turns);
   }
 
-  const knownKeys = ["script", "rewind"];
+  const knownKeys = ["script", "rewind", "lang"];
   // A book without puzzles has no modules either, and the player says that.
   if (puzzle || data.puzzles.length === 0) knownKeys.push("puzzle");
   if (example) knownKeys.push("example", "still");
@@ -106,6 +119,23 @@ function openGame(address) {
   player.controls.fold.after(share);
 
   document.querySelector("main")?.replaceChildren(player.root);
+}
+
+/**
+ * Lets a game go on after a reload, and after the browser's button "back".
+ * @param {Player} player
+ */
+function keepMoves(player) {
+  const kept = history.state?.script;
+  if (typeof kept === "string") player.enqueue(() => player.load(kept));
+  player.onDraw = () => {
+    try {
+      // A late answer of an earlier game must not go into the entry of the next one.
+      if (player.root.isConnected) history.replaceState({ script: player.script() }, "");
+    } catch {
+      // Safari refuses more than a hundred changes in 30 seconds.
+    }
+  };
 }
 
 /** @param {string | null} name */
@@ -133,28 +163,34 @@ function createEngine(puzzle) {
 /**
  * @param {string} script
  * @param {Puzzle | undefined} puzzle
+ * @param {URLSearchParams} address
  */
-function createPlayer(script, puzzle) {
+function createPlayer(script, puzzle, address) {
   const engine = createEngine(puzzle);
   if (!puzzle) return new Player(engine, script);
 
+  const language = isFromChinese(address) ? "&lang=zh" : "";
   const links = {
     chapter: `break-it.html#${puzzle.name}`,
-    next: hashOf({ puzzle: puzzleAfter(puzzle).name }),
-    tour: linkToTourAfter(puzzle),
+    next: hashOf({ puzzle: puzzleAfter(puzzle).name }) + language,
+    tour: linkToTourAfter(puzzle, address),
   };
-  return new Player(engine, script, new Goal(puzzle, engine, links));
+  const goal = new Goal(puzzle, engine, links);
+  goal.onReward = drawContents;
+  return new Player(engine, script, goal);
 }
 
 /**
  * Returns the address of the next tour, if another one has led to this puzzle. A chapter's frame is
- * no place for a tour.
+ * no place for a tour, and only the front page has the Chinese ones.
  * @param {Puzzle} puzzle
+ * @param {URLSearchParams} address
  */
-function linkToTourAfter(puzzle) {
+function linkToTourAfter(puzzle, address) {
   const at = data.tours.findIndex((tour) => tour.puzzle === puzzle.name);
   const next = at >= 0 && parent === window ? data.tours.at(at + 1) : undefined;
-  return next && hashOf({ tour: next.name });
+  const page = isFromChinese(address) ? frontPageOf(address) : "";
+  return next && page + hashOf({ tour: next.name });
 }
 
 /**
@@ -233,6 +269,13 @@ function joinChapter() {
     document.documentElement.dataset.theme = String(event.data);
   });
   parent.postMessage("theme", "*");
+  // The text around this frame is about this puzzle, so the chapter opens the next one elsewhere.
+  addEventListener("click", (event) => {
+    const link = event.target instanceof Element && event.target.closest(".goal a.next");
+    if (!(link instanceof HTMLAnchorElement)) return;
+    event.preventDefault();
+    parent.postMessage({ puzzle: new URLSearchParams(link.hash.slice(1)).get("puzzle") }, "*");
+  });
 }
 
 if (parent === window) followBookTheme();

@@ -92,9 +92,9 @@ function chooseLogColumns(entries, width, most, isTall) {
  */
 function labelOfEntry(entry) {
   if (entry.term === 0) return { words: "snapshot", short: "snap" };
-  if ("label" in entry) return entry.label ?? { words: "empty", short: "–" };
-  const value = entry.value || "–";
-  return { words: value, short: value };
+  // Any sign for an empty entry would join its term in a narrow cell, as a dash does in "-4".
+  if ("label" in entry) return entry.label ?? { words: "empty", short: "" };
+  return { words: entry.value || "–", short: entry.value };
 }
 
 /**
@@ -139,11 +139,11 @@ function drawLogEntry(entry, isWordy) {
  */
 function drawLogLegend(nodes, isWordy, hasBars) {
   const entries = nodes.flatMap(({ log }) => log);
-  const hasEmpty = entries.some((entry) => labelOfEntry(entry).short === "–");
+  const hasEmpty = entries.some((entry) => labelOfEntry(entry).short === "");
   const sentences = [
     nodes.some(({ role }) => role === "candidate") && "“?” marks a candidate.",
     entries.length > 0 && "An entry's corner shows its term.",
-    hasEmpty && `A new leader adds an empty entry${isWordy ? "" : " (–)"}.`,
+    hasEmpty && `A new leader adds an empty entry${isWordy ? "" : ", drawn blank"}.`,
     entries.some(({ committed }) => committed) && "A frame means committed.",
     entries.some(({ durable }) => !durable) && "Stripes mean not on disk yet.",
     hasBars && "A bar is a client's wait.",

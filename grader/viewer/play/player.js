@@ -100,6 +100,9 @@ export class Player {
   /** @type {string | null} A script that "play" begins again when the reader is at its end. */
   replayed = null;
 
+  /** Is called after each new picture. */
+  onDraw = () => {};
+
   /** The opening, and then each move. Those after `at` are taken back, or still to come. */
   turns = NO_TURNS;
 
@@ -163,7 +166,7 @@ export class Player {
     reset.onclick = () => this.interrupt(() => this.load(originalScript));
     save.onclick = () => this.download();
     slider.oninput = () => this.followInput(() => this.goTo(slider.valueAsNumber));
-    editor.oninput = () => this.followInput(() => this.load(editor.value));
+    editor.oninput = () => this.followInput(() => this.load(editor.value, true));
     moveForm.onsubmit = (event) => {
       event.preventDefault();
       this.move(typedMove.value);
@@ -268,22 +271,26 @@ export class Player {
   /**
    * Replaces the script, and shows its end.
    * @param {string} script
+   * @param {boolean} isOwn True if the reader has written the script.
    */
-  async load(script) {
+  async load(script, isOwn = false) {
     this.turns = await this.splitTurns(script);
-    await this.goTo(Infinity);
+    await this.goTo(Infinity, isOwn);
   }
 
   /**
    * Shows the state after a number of moves, or the nearest state that the script has.
    * @param {number} at
+   * @param {boolean} isOwn True if these moves are the reader's own, and so can win a star.
    */
-  async goTo(at) {
+  async goTo(at, isOwn = false) {
     const isNext = at === this.at + 1;
     const oldAt = this.at;
     this.at = clamp(at, 0, this.lastTurn());
     try {
-      this.draw(await this.askEngine(), isNext);
+      const played = await this.askEngine();
+      if (isOwn) this.goal?.reward(this.played?.verdict, played.verdict);
+      this.draw(played, isNext);
     } catch (error) {
       // No move can be played, so the script goes back to the board that is drawn.
       if (error instanceof NoEngine && this.played) {
@@ -407,6 +414,7 @@ export class Player {
     this.status.classList.toggle("stopped", this.status.querySelector(".alarm") !== null);
     this.drawBoard(played, isNext);
     this.drawControls(played);
+    this.onDraw();
   }
 
   /**

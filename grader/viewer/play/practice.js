@@ -7,7 +7,7 @@
 //
 // A question counts as right only if all of its parts are. The score is not stored.
 
-import { make } from "./dom.js";
+import { make, noteWideFigures } from "./dom.js";
 import { answerOf, drawQuestion } from "./question.js";
 /** @import { Part, Question } from "./types.js" */
 
@@ -18,7 +18,8 @@ import { answerOf, drawQuestion } from "./question.js";
  * @param {boolean} isLog
  */
 function numbersIn(text, isLog) {
-  const withoutIndexes = text.replace(/\d+\s*@/g, "");
+  // A Chinese keyboard types digits of full width.
+  const withoutIndexes = text.normalize("NFKC").replace(/\d+\s*@/g, "");
   const number = isLog ? /\d/g : /\d+/g;
   return withoutIndexes.match(number) ?? [];
 }
@@ -34,6 +35,17 @@ function givenAnswer(part, inputs) {
   }
   const isLog = part.answer.length > 1;
   return numbersIn(inputs[0].value, isLog);
+}
+
+/**
+ * Returns the first field of a part that the reader has left blank.
+ * @param {Question} question
+ * @param {HTMLFormElement[]} forms One for each part.
+ */
+function findBlank({ parts }, forms) {
+  const fields = forms.map((form) => [...form.querySelectorAll("input")]);
+  const at = parts.findIndex((part, at) => givenAnswer(part, fields[at]).length === 0);
+  return fields[at]?.[0];
 }
 
 /**
@@ -109,32 +121,53 @@ export class Practice {
     // A long question scrolls, which must also work by keyboard.
     section.tabIndex = 0;
     const forms = [...section.querySelectorAll("form")];
-    // Enter in a text field would otherwise load the page again.
+    // Enter in a field would otherwise load the page again.
     for (const form of forms) form.onsubmit = (event) => event.preventDefault();
 
     const score = make("span", { role: "status" });
     const button = make("button", { className: "check" }, "Check");
-    button.onclick = () => {
-      this.mark(question, forms);
-      score.textContent = `${this.rightCount} of ${this.checkedCount} right`;
-      button.textContent = "Next question";
-      button.onclick = () => this.showNext();
-      forms.at(0)?.scrollIntoView({ block: "nearest" });
+    let isChecked = false;
+    button.onclick = ({ detail }) => {
+      // The second click of a double click would skip the reasons, or meet an unseen question.
+      if (detail > 1) return;
+      if (isChecked) {
+        this.showNext();
+        return;
+      }
+      isChecked = this.check(question, forms, score);
+      if (isChecked) button.textContent = "Next question";
+    };
+    section.onkeydown = ({ key, target, isComposing }) => {
+      if (key === "Enter" && target instanceof HTMLInputElement && !isComposing) button.click();
     };
 
     const hadFocus = this.root.contains(document.activeElement);
     this.root.replaceChildren(section, make("footer", {}, button, score));
+    noteWideFigures(section);
     if (hadFocus) section.focus({ preventScroll: true });
   }
 
   /**
-   * Marks all parts of a question, and counts it.
+   * Marks all parts of a question, and counts it. Returns false instead if a part is blank.
    * @param {Question} question
    * @param {HTMLFormElement[]} forms One for each part.
+   * @param {HTMLElement} score
    */
-  mark(question, forms) {
+  check(question, forms, score) {
+    const blank = findBlank(question, forms);
+    if (blank) {
+      score.textContent = "Answer each part first.";
+      blank.focus();
+      return false;
+    }
     const marks = question.parts.map((part, at) => markPart(part, forms[at]));
     this.checkedCount += 1;
     if (marks.every(Boolean)) this.rightCount += 1;
+    score.textContent = `${this.rightCount} of ${this.checkedCount} right`;
+    // The fields are disabled now. A key that is held down must not press the button again.
+    const reasons = forms[0].querySelector(".reasons");
+    if (reasons instanceof HTMLElement) reasons.focus({ preventScroll: true });
+    forms[0].scrollIntoView({ block: "nearest" });
+    return true;
   }
 }

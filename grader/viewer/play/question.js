@@ -78,7 +78,7 @@ function drawFigure(figure) {
     case "history":
       return [drawHistory(figure.clients, figure.bars)];
     case "members":
-      return [drawTable("members", figure.rows)];
+      return [scroller("store", "the members", drawTable("members", figure.rows))];
     case "run":
       return [drawRun(figure.rows)];
     case "cluster":

@@ -155,6 +155,10 @@ export class TourView {
 function drawExits(tour, nextTour, words) {
   const puzzle = new URLSearchParams({ puzzle: tour.puzzle });
   const game = new URLSearchParams({ script: tour.steps.at(-1)?.script ?? "" });
+  // The games are only in English, so they must know where the reader has come from.
+  if (document.documentElement.lang === "zh-CN") {
+    for (const address of [puzzle, game]) address.set("lang", "zh");
+  }
   return span(
     "exits",
     make("a", { href: inBook(`live.html#${puzzle}`), className: "first" }, words.puzzle),

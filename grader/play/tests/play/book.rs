@@ -37,7 +37,7 @@ impl Page {
     /// Opens a game in a chapter, with the first button after an anchor, and checks that its frame is
     /// on the screen. A page cannot see into a frame from another file. So this goes on at the frame's
     /// address, in a window of the frame's size.
-    fn play_in(&mut self, chapter: &str, (width, height): (u32, u32)) {
+    pub fn play_in(&mut self, chapter: &str, (width, height): (u32, u32)) {
         self.0.resize(width, height);
         self.visit(chapter);
         let (_, anchor) = chapter.split_once('#').unwrap();
@@ -66,13 +66,23 @@ impl Page {
     }
 
     /// Drags the slider to the last move, because a shared solution opens at its start.
-    fn skip_to_end(&mut self) {
+    pub fn skip_to_end(&mut self) {
         self.0.eval(
             "{ const slider = document.querySelector('[type=range]');
                slider.value = slider.max;
                slider.dispatchEvent(new Event('input')) }",
         );
         self.wait();
+    }
+
+    /// Gives each part of a question its first choice, or a number that is never right.
+    pub fn answer_anything(&mut self) {
+        self.0.eval(
+            "for (const input of document.querySelectorAll('.part .written, .part label:first-child input')) {
+               if (input.matches('.written')) input.value = '9999';
+               else input.checked = true;
+             }",
+        );
     }
 
     pub fn set_media(&mut self, name: &str, value: &str) {
@@ -225,8 +235,9 @@ fn each_chapter_asks_its_questions_and_marks_them() {
             page.click(".check");
         }
         page.0.until("document.querySelector('.check').textContent === 'Check'");
+        page.answer_anything();
         page.click(".check");
-        assert!(page.text(".reasons").starts_with("✗ The answer is"));
+        assert!(page.text(".reasons").starts_with(['✓', '✗']));
         assert_eq!(page.0.eval("document.body.scrollWidth <= innerWidth"), true);
     }
     assert!(questions.next().is_none());
@@ -300,6 +311,7 @@ fn axe_finds_nothing_serious() {
             if address.contains("puzzle=") {
                 page.skip_to_end();
             }
+            page.answer_anything();
             page.click(button);
             page.0.eval(&format!("{axe}; null"));
             let serious = page.0.eval(

@@ -16,6 +16,7 @@ mod front;
 mod hints;
 mod loading;
 mod page;
+mod place;
 mod puzzles;
 mod scripts;
 mod stills;

@@ -32,9 +32,14 @@ const WATCH: &str = "new Promise((done) => {
 impl Page {
     /// Evaluates an expression in the frame of a still, into which the chapter itself cannot see.
     pub fn eval_in_still(&mut self, name: &str, expression: &str) -> Value {
+        self.eval_in_frame(&format!("#still={name}"), expression)
+    }
+
+    /// Evaluates an expression in the frame whose address ends with this anchor.
+    pub fn eval_in_frame(&mut self, anchor: &str, expression: &str) -> Value {
         let tree = self.0.call("Page.getFrameTree", json!({}));
         let frames = tree["frameTree"]["childFrames"].as_array().unwrap();
-        let is_wanted = |it: &&Value| it["frame"]["urlFragment"] == format!("#still={name}");
+        let is_wanted = |it: &&Value| it["frame"]["urlFragment"] == anchor;
         let id = &frames.iter().find(is_wanted).unwrap()["frame"]["id"];
         let world = self.0.call("Page.createIsolatedWorld", json!({ "frameId": id }));
         let context = &world["executionContextId"];
