@@ -124,7 +124,9 @@ function currentAnchor() {
     const top = (anchor) => anchor.getBoundingClientRect().top;
     const target = anchors.find((anchor) => `#${anchor.id}` === location.hash);
     if (target && top(target) >= -1 && top(target) < innerHeight) return target;
-    return scrollY > 0 ? anchors.findLast((anchor) => top(anchor) < innerHeight / 4) : undefined;
+    if (scrollY === 0) return undefined;
+    const isNearTop = (anchor) => top(anchor) >= -1 && top(anchor) < innerHeight / 4;
+    return anchors.find(isNearTop) ?? anchors.findLast((anchor) => top(anchor) < 0);
 }
 
 function leadTwinToSection() {

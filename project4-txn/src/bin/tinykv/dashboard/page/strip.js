@@ -59,7 +59,8 @@ function about(peer, region) {
   const words = [peer.store === region.leader ? 'leads' : peer.role];
   if (peer.state === 'down') words.push('not reachable');
   // The scheduler also counts a copy as pending if a new leader has not heard from it.
-  if (peer.state === 'pending') words.push(peer.lag === null ? 'lag unknown' : 'waiting for a snapshot');
+  // The state comes from the last heartbeat, so the peer may have caught up since.
+  if (peer.state === 'pending' && peer.lag !== 0) words.push(peer.lag === null ? 'lag unknown' : 'waiting for a snapshot');
   if (peer.lag) words.push(`${entries(peer.lag)} behind`);
   return words.join(', ');
 }
