@@ -133,10 +133,11 @@ fn the_viewer_steps_filters_and_jumps() {
 
     // The log grid shows the state at the cursor, and the address leads back to it.
     browser.until("document.querySelectorAll('#grid tbody tr').length === 3");
+    browser.until("location.hash.startsWith(`#e=${page.cursor}&`)");
     let there = browser.eval("location.hash").as_str().unwrap().to_owned();
     let at = browser.eval("page.cursor");
     browser.press("Home");
-    // The next frame writes the address. Until then, it is the old one, and setting it again would
+    // A later frame writes the address. Until then, it is the old one, and setting it again would
     // have no effect.
     browser.until("location.hash.startsWith('#e=0&')");
     browser.eval(&format!("location.hash = {there:?}"));
