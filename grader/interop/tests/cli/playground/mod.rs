@@ -3,7 +3,8 @@
 
 mod bench;
 mod ctl;
-mod dashboard;
+pub mod dashboard;
+mod dashboard_facts;
 mod experiments;
 mod garbage;
 mod losses;

@@ -6,6 +6,7 @@
 
 mod calls;
 mod checkpoint;
+mod rewards;
 mod solving;
 mod track;
 
@@ -72,11 +73,28 @@ fn a_starter_runs_its_servers_without_extra_credit() {
     }
 
     starter.solve("4C");
-    tries(&starter, &["with transactions", NO_EXTRAS, "a new transaction reads"]);
+    tries(&starter, &["with transactions", NO_EXTRAS, "and commits it", "rolls them back"]);
+    for hole in ["4C.check_txn_status", "4C.resolve_lock", "4C.rollback"] {
+        let broken = starter.cargo(&["grade", "try"]).env("TINYKV_CUT", hole).output().unwrap();
+        assert_eq!(broken.status.code(), Some(1), "{}", said(&broken));
+        has(&said(&broken), &[" panicked:", &format!("hole {hole} ")]);
+    }
     calls::without_stage_4d(&playground(&starter));
     if all {
         stays(&starter, &["txn put"]);
     }
+    tidies(&starter);
+}
+
+/// With all required holes written, the lints come back, and the extra credit causes no warning.
+fn tidies(starter: &Starter) {
+    let tidied = said(&starter.cargo(&["grade", "tidy"]).output().unwrap());
+    for package in ["standalone", "raftcore", "raftkv", "multiraft", "txn"] {
+        has(&tidied, &[&format!("{package}: its lints are on again")]);
+    }
+    has(&tidied, &["warmup: its lints stay off"]);
+    let built = starter.cargo(&["build", "--profile", "test", "--bin", "tinykv"]).output().unwrap();
+    assert!(built.status.success() && !said(&built).contains("warning"), "{}", said(&built));
 }
 
 /// Stage 2AA is enough for an election, and a script that needs more names the hole.

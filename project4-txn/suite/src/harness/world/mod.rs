@@ -208,6 +208,13 @@ impl<'w, 'a> Store<'w, 'a> {
         }
     }
 
+    /// Makes a failure show this result of the last call as the expected one.
+    pub(crate) fn show_expected(&mut self, result: String) {
+        if let Some(call) = &mut self.last_call {
+            call.expected = Some(result);
+        }
+    }
+
     /// Reads the rows before each call from now on, so that a failure can show them.
     pub(crate) fn watch_rows(&mut self) {
         self.watches_rows = true;
@@ -306,7 +313,11 @@ impl<'w, 'a> Store<'w, 'a> {
         question: Question,
     ) -> Outcome<Result<Fact, Trouble>> {
         match self.say(Input::Ask(key.to_vec(), vec![question]))?.pop() {
-            Some(Effect::Facts(mut facts)) if facts.len() == 1 => Ok(facts.remove(0)),
+            Some(Effect::Facts(mut facts)) if facts.len() == 1 => {
+                self.recorder.reads(self.next_call, key, question, &facts[0]);
+                self.next_call += 1;
+                Ok(facts.remove(0))
+            }
             other => Err(nonsense(other.as_ref())),
         }
     }
