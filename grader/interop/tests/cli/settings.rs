@@ -58,7 +58,8 @@ fn a_setting_that_would_be_misread_is_refused() {
 #[test]
 fn a_file_in_another_encoding_is_not_blamed_on_its_path() {
     let dir = TempDir::new().unwrap();
-    let utf16 = |text: &str| Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    let utf16 =
+        |text: &str| -> Vec<u8> { text.encode_utf16().flat_map(u16::to_le_bytes).collect() };
     for content in [utf16("\u{feff}data = 'pd'"), utf16("data = 'pd'"), b"# f\xfcr pd".into()] {
         let mut command = server(dir.path(), "scheduler", "");
         std::fs::write(dir.path().join("settings"), content).unwrap();
