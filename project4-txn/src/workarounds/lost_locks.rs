@@ -48,8 +48,8 @@ pub(super) fn take_away(
 }
 
 impl<S: Storage> Handlers<S> {
-    /// Works like [`TxnApi::kv_pessimistic_rollback`](crate::TxnApi::kv_pessimistic_rollback), but a lock without a `min_commit_ts` leaves a
-    /// rollback record. This is for a sender that cannot be the owner of such a lock.
+    /// Works like the graded `kv_pessimistic_rollback`, but a lock without a `min_commit_ts` leaves
+    /// a rollback record. This is for a sender that cannot be the owner of such a lock.
     ///
     /// # Errors
     /// `StaleCommand`, if the oracle is needed and silent. Errors of the storage.

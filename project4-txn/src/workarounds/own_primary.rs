@@ -77,7 +77,7 @@ struct Resolving {
 }
 
 impl<S: Storage> Handlers<S> {
-    /// Works like [`TxnApi::kv_resolve_lock`](crate::TxnApi::kv_resolve_lock), but a prewritten lock that the request may be wrong
+    /// Works like the graded `kv_resolve_lock`, but a prewritten lock that the request may be wrong
     /// about, or cannot commit, gets the outcome of its own primary. Each primary is asked once.
     ///
     /// # Errors
@@ -130,7 +130,7 @@ impl<S: Storage> Handlers<S> {
         status.ok().as_ref().and_then(outcome).ok_or_else(|| unfinished(primary.start_version))
     }
 
-    /// Works like [`TxnApi::kv_batch_rollback`](crate::TxnApi::kv_batch_rollback), but the primary of each prewritten lock is rolled
+    /// Works like the graded `kv_batch_rollback`, but the primary of each prewritten lock is rolled
     /// back before that lock, or together with it.
     ///
     /// # Errors
@@ -169,7 +169,7 @@ impl<S: Storage> Handlers<S> {
         answer
     }
 
-    /// Works like [`TxnApi::kv_check_secondary_locks`](crate::TxnApi::kv_check_secondary_locks), but reports the locks of an async commit
+    /// Works like the graded `kv_check_secondary_locks`, but reports the locks of an async commit
     /// only when its primary is committed. If that is rolled back, the answer has no locks.
     ///
     /// # Errors
