@@ -21,7 +21,7 @@ use crate::model::base::{BASE, Base};
 use crate::model::course::{Course, Hole, Stage};
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
-use crate::model::{given, markers, track};
+use crate::model::{cut, given, hole_calls, markers, outline, track};
 
 /// The ids of the holes that came solved.
 #[derive(Debug, Clone, Default)]
@@ -111,6 +111,31 @@ impl Solved {
             ),
         }
     }
+}
+
+/// Empties the holes that a checkpoint's file has solved, and that are open in `starter`, a later
+/// version of that file. Returns `None` if a marker has no partner, or such a hole is not there.
+///
+/// `original` may be hostile, so no parser sees it.
+pub(super) fn without_solutions(original: &str, starter: &str) -> Option<String> {
+    let still_solved = markers::holes_in(starter);
+    let is_open = |id: &str| !still_solved.contains(id);
+    let empty_functions = outline::functions(starter);
+    let (mut text, mut copied_bytes) = (String::new(), 0);
+    for solved in outline::functions(original) {
+        let Some(id) = markers::holes_in(solved.body).into_iter().find(|id| is_open(id)) else {
+            continue;
+        };
+        let is_call = |(hole, _): &(String, usize)| hole == id;
+        let empty = empty_functions
+            .iter()
+            .find(|f| f.name == solved.name && hole_calls::calls(f.body).iter().any(is_call))?;
+        text += &original[copied_bytes..solved.start];
+        text += empty.body;
+        copied_bytes = solved.start + solved.body.len();
+    }
+    text += &original[copied_bytes..];
+    cut::remove_items(&text, &is_open).ok()
 }
 
 /// Reads the sources of the packages in these folders.

@@ -122,6 +122,16 @@ pub fn cut_some(
     Ok(render(text, &places, how))
 }
 
+/// Removes the blocks of some holes without parsing the file. Each must contain whole items.
+pub(super) fn remove_items(
+    text: &str,
+    wanted: &dyn Fn(&str) -> bool,
+) -> Result<String, Vec<Unpaired>> {
+    let blocks = markers::blocks(text)?.into_iter().filter(|block| wanted(&block.id));
+    let places: Vec<_> = blocks.map(|block| (block, Place::Items)).collect();
+    Ok(render(text, &places, Cut::Starter))
+}
+
 fn place(block: &Block, functions: &[Function], lines: &[&str]) -> Result<Place, String> {
     // Functions in the list are not nested, so at most one surrounds the block.
     let round = functions.iter().find(|f| f.open < block.begin && block.end < f.close);

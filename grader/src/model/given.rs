@@ -18,6 +18,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use crate::model::base::Base;
+use crate::model::checkpoint;
 use crate::model::comments;
 use crate::model::course::Course;
 use crate::model::markers;
@@ -141,24 +142,27 @@ pub fn plain(content: &[u8]) -> Vec<u8> {
 /// code overflows the parser's stack.
 pub fn upgrade(sources: &mut Files, old: &Base, starter: &Files) -> Vec<String> {
     let mut conflicts = Vec::new();
-    for (path, old) in &old.sources {
+    for (path, original) in &old.sources {
         let Some(mine) = sources.get(path) else { continue };
-        // A checkpoint came with solutions, and a merge would cut them out.
-        if old.lines().any(|line| markers::begin(line).is_some()) {
-            continue;
-        }
-        match (mine == old.as_bytes(), starter.get(path)) {
-            (true, Some(new)) => drop(sources.insert(path.clone(), new.clone())),
-            (true, None) => drop(sources.remove(path)),
-            // Starters with and without guides differ only in documentation, which needs no merge.
-            (false, Some(new)) if !code(&String::from_utf8_lossy(new)).eq(code(old)) => {
-                let [mine, new] = [mine, new].map(|text| String::from_utf8_lossy(text));
-                match merge(old, &mine, &new) {
-                    Some(merged) => drop(sources.insert(path.clone(), merged.into())),
-                    None => conflicts.push(path.clone()),
-                }
+        let Some(new) = starter.get(path) else {
+            // A checkpoint may have a whole file of solutions, which no starter has.
+            if mine == original.as_bytes() && markers::holes_in(original).is_empty() {
+                sources.remove(path);
             }
-            (false, _) => {}
+            continue;
+        };
+        let new = String::from_utf8_lossy(new);
+        // With a checkpoint's solutions in the common ancestor, the merge would cut them out.
+        let merged = match checkpoint::without_solutions(original, &new) {
+            Some(old) if mine == old.as_bytes() => Some(new.into_owned()),
+            // Starters with and without guides differ only in documentation, which needs no merge.
+            Some(old) if code(&new).eq(code(&old)) => continue,
+            Some(old) => merge(&old, &String::from_utf8_lossy(mine), &new),
+            None => None,
+        };
+        match merged {
+            Some(merged) => drop(sources.insert(path.clone(), merged.into())),
+            None => conflicts.push(path.clone()),
         }
     }
     conflicts

@@ -7,7 +7,8 @@
 //!   has left the blank-file track still has a Raft there, which is left out. For a single
 //!   folder, `--own-raft` counts for more than the sources.
 //! - **The release** comes from the record, which has the text of each source as it was handed out.
-//!   A three-way merge keeps the student's changes, and replaces the older given code.
+//!   A three-way merge keeps the student's changes, and replaces the older given code. The solutions
+//!   of a checkpoint count as such changes.
 //! - **Without a record**, no release is guessed, and the sources stay as they are.
 //!
 //! The sources and the record may be hostile. The record only decides how the sources are merged with

@@ -14,7 +14,7 @@ pub(super) struct Function<'t> {
     /// Whether this is the copy of a former hole, as starters up to 0.1.10 have them.
     pub is_skipped: bool,
     /// The byte position of `body`.
-    start: usize,
+    pub start: usize,
 }
 
 impl Function<'_> {

@@ -2,8 +2,9 @@
 //! course, without building it.
 
 use author::handout::{Scope, starter};
-use grader::model::holes;
+use grader::model::base::{BASE, Base};
 use grader::model::tree::{self, Files};
+use grader::model::{given, holes};
 
 use crate::support::{Course, scratch};
 use crate::track::{trees, written};
@@ -122,4 +123,48 @@ fn only_the_stages_before_a_handout_stay_in_it() {
     staged.grade(&["list", "4"]).ends(2);
     let scope = Scope { stages: vec!["2".into()], ..Scope::default() };
     assert_eq!(scope.missing(&course).unwrap(), ["1"]);
+}
+
+/// Returns the record of a starter.
+fn record(starter: &Files) -> Base {
+    serde_json::from_slice(&starter[BASE]).unwrap()
+}
+
+fn as_files(record: &Base) -> Files {
+    record.sources.iter().map(|(path, text)| (path.clone(), text.clone().into())).collect()
+}
+
+#[test]
+fn a_class_replaces_the_given_code_around_the_solutions_of_an_older_checkpoint() {
+    for (reference, plain) in [&trees().holes, &trees().track] {
+        let scope = Scope { checkpoint: Some("4c".into()), ..Scope::default() };
+        let today = record(&starter(reference, &reference.course().unwrap(), &scope).unwrap());
+        let mut older = today.clone();
+        older.sources.values_mut().for_each(|text| text.insert_str(0, "use crate::removed;\n"));
+        let starter = as_files(&record(plain));
+        older.sources.retain(|path, _| starter.contains_key(path));
+
+        let mut sources = as_files(&older);
+        assert_eq!(given::upgrade(&mut sources, &older, &starter), [""; 0]);
+        for (path, merged) in &sources {
+            assert_eq!(String::from_utf8_lossy(merged), today.sources[path], "{path}");
+        }
+    }
+}
+
+#[test]
+fn a_checkpoints_file_that_cannot_be_merged_stays_and_is_named() {
+    let solved = "fn get() {\n    // BEGIN SOLUTION 1.get\n    found()\n    // END SOLUTION\n}\n";
+    let open = "fn get() {\n    crate::hole(\"1.get\", ())\n}\n";
+    let cases = [
+        (solved.replace("// END", "// The end"), open.to_owned()),
+        (solved.to_owned(), open.replace("fn get", "fn renamed")),
+    ];
+    for (original, newer) in cases {
+        let sources = [(STORE.to_owned(), original)].into();
+        let older = Base { course: "0.0.1".into(), sources, others: [].into() };
+        let mut sources = as_files(&older);
+        let conflicts = given::upgrade(&mut sources, &older, &[(STORE.into(), newer.into())].into());
+        assert_eq!((conflicts, sources), (vec![STORE.to_owned()], as_files(&older)));
+    }
 }
