@@ -17,12 +17,12 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use axum::Router;
-use serde::de::{Deserialize as _, Deserializer, Error as _};
-use standalone::server::{SecurityFlags, exit_on_panic, interrupted, log_filter, start_log};
+use serde::de::{Deserialize as _, DeserializeOwned, Deserializer, Error as _};
+use standalone::server::{Security, exit_on_panic, interrupted, log_filter, start_log};
 use toml::Value;
 
 use crate::raftstore::server::StoreServer;
-use crate::scheduler::server::{Driver, Options, Scheduler, Settings};
+use crate::scheduler::server::{Driver, Scheduler, Settings};
 
 /// An error whose text is meant for the operator.
 pub type AnyError = Box<dyn std::error::Error + Send + Sync>;
@@ -74,7 +74,6 @@ pub async fn run_store(
 /// The scheduler cannot start (see [`Scheduler::start`]), or its disk has failed.
 pub async fn run_scheduler<Tasks>(
     settings: &Settings,
-    options: &Options,
     pages: impl FnOnce(Arc<Driver>) -> Router,
     start_tasks: impl FnOnce(&Scheduler) -> Tasks,
 ) -> Result<(), AnyError> {
@@ -82,7 +81,7 @@ pub async fn run_scheduler<Tasks>(
     // Watch for signals before anything is open. Then a signal during the start also causes a clean
     // shutdown.
     let interrupted = interrupted()?;
-    let scheduler = Scheduler::start_with_options(settings, options, pages).await?;
+    let scheduler = Scheduler::start(settings, pages).await?;
     let (addr, status_addr) = (scheduler.addr(), scheduler.status_addr());
     print_ready(format_args!("addr={addr} status-addr={status_addr}"), &settings.data);
     let tasks = start_tasks(&scheduler);
@@ -119,10 +118,9 @@ pub fn parse_millis(text: &str) -> Option<u64> {
     })
 }
 
-/// Reads the file of `--config`.
-pub(crate) fn read_config<T: serde::de::DeserializeOwned>(
-    path: &std::path::Path,
-) -> Result<T, String> {
+/// Reads the file of `--config`. Without one, no field is set.
+pub(crate) fn read_config<T: DeserializeOwned + Default>(path: Option<&Path>) -> Result<T, String> {
+    let Some(path) = path else { return Ok(T::default()) };
     let bytes = std::fs::read(path).map_err(|e| {
         format!("--config {} cannot be read: {e}. Correct the path", path.display())
     })?;
@@ -145,7 +143,7 @@ pub(crate) fn flag_text<'a, D: Deserializer<'a>>(field: D) -> Result<Option<Stri
 
 /// Returns true if `addr` has a host name and a fixed port, and the certificate allows that name.
 /// Otherwise a server advertises the address of its socket.
-pub(crate) fn is_usable_name(addr: &str, security: &SecurityFlags) -> bool {
+pub(crate) fn is_usable_name(addr: &str, security: &Security) -> bool {
     let is_name = addr.parse::<SocketAddr>().is_err() && addr.contains(char::is_alphabetic);
-    is_name && !addr.ends_with(":0") && security.read().is_ok_and(|s| s.verify(Some(addr)).is_ok())
+    is_name && !addr.ends_with(":0") && security.verify(Some(addr)).is_ok()
 }

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use multiraft::process::{self, AnyError};
-use multiraft::scheduler::server::{Flags, Options, Settings};
+use multiraft::scheduler::server::{Flags, Settings};
 
 /// Runs the scheduler of a cluster (TiKV's PD).
 ///
@@ -16,18 +16,15 @@ use multiraft::scheduler::server::{Flags, Options, Settings};
 struct Args {
     #[command(flatten)]
     flags: Flags,
-    #[command(flatten)]
-    options: Options,
 }
 
 fn main() -> ExitCode {
     process::exit_code(run(Args::parse()))
 }
 
-fn run(Args { flags, options }: Args) -> Result<(), AnyError> {
-    let options = options.read(&flags);
+fn run(Args { flags }: Args) -> Result<(), AnyError> {
     let settings = Settings::read(flags)?;
     process::log_to_stderr(&settings.log)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    runtime.block_on(process::run_scheduler(&settings, &options?, |_| axum::Router::new(), |_| ()))
+    runtime.block_on(process::run_scheduler(&settings, |_| axum::Router::new(), |_| ()))
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use clap::Parser;
 use multiraft::process::{self, AnyError};
 use multiraft::raftstore::server::{
-    Clients, Flags, Handles, Options, Served, Settings, StoreServer,
+    Clients, Flags, Handles, Served, Settings, StoreServer,
 };
 use raftkv::server::{Allocator, block_on};
 use standalone::latches::Latches;
@@ -23,8 +23,6 @@ use standalone::server::{SystemClock, TikvService};
 struct Args {
     #[command(flatten)]
     flags: Flags,
-    #[command(flatten)]
-    options: Options,
 }
 
 #[global_allocator]
@@ -35,12 +33,10 @@ pub fn main() -> ExitCode {
     process::exit_code(run(Args::parse()))
 }
 
-fn run(Args { flags, options }: Args) -> Result<(), AnyError> {
-    let options = options.read(&flags);
+fn run(Args { flags }: Args) -> Result<(), AnyError> {
     let settings = Settings::read(flags)?;
-    let options = options?;
     process::log_to_stderr(&settings.log)?;
-    let start = StoreServer::start_with_options(&settings, &options, Vec::new(), raw_calls);
+    let start = StoreServer::start(&settings, Vec::new(), raw_calls);
     block_on(process::run_store(&settings.data, Box::pin(start)))?
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::Router;
 use multiraft::process::AnyError;
 use multiraft::raftstore::server::{
-    Clients, Handles, Links, Options, Served, Settings, StoreServer,
+    Clients, Handles, Links, Served, Settings, StoreServer,
 };
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
@@ -33,24 +33,12 @@ pub async fn start_store(
     settings: &Settings,
     pages: impl FnOnce(Watch) -> Router,
 ) -> Result<StoreServer, AnyError> {
-    start_store_with_options(settings, &Options::default(), pages).await
-}
-
-/// Works like [`start_store`], with more settings.
-///
-/// # Errors
-/// The errors of [`StoreServer::start`].
-pub async fn start_store_with_options(
-    settings: &Settings,
-    options: &Options,
-    pages: impl FnOnce(Watch) -> Router,
-) -> Result<StoreServer, AnyError> {
     let concurrency = Concurrency::in_cluster();
     let leaderships = Leaderships::new(concurrency.clone());
     let observer = Box::new(leaderships.clone());
     let (data, links) = (settings.data.clone(), settings.links.clone());
     let serve = |handles| serve(handles, data, links, concurrency, leaderships, pages);
-    Box::pin(StoreServer::start_with_options(settings, options, vec![observer], serve)).await
+    Box::pin(StoreServer::start(settings, vec![observer], serve)).await
 }
 
 /// Creates the services for all calls, over the replicated storage. `data` is the store's data

@@ -52,7 +52,7 @@ mod timer;
 mod tracked;
 mod watch;
 
-pub use cluster::{start_store, start_store_with_options};
+pub use cluster::start_store;
 pub use leaderships::timestamp;
 pub use playground::{LostStore, Pages, Playground, PlaygroundConfig, Slot, State, unknown_store};
 pub use service::TxnService;

@@ -19,7 +19,7 @@ use multiraft::raftstore::server::{
 };
 use multiraft::scheduler::Config as Schedule;
 use multiraft::scheduler::server::{
-    Driver, LocalGroup, Options, Scheduler, Settings as SchedulerSettings,
+    Driver, GcTimes, LocalGroup, Scheduler, Settings as SchedulerSettings,
 };
 use proto::metapb::{Cluster, Store};
 use proto::pdpb::{ErrorType, GetAllStoresRequest, PutClusterConfigRequest};
@@ -27,7 +27,7 @@ use standalone::server::Security;
 use standalone::server::net::through_loopback;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Watch, start_store_with_options};
+use super::Watch;
 pub use folders::LostStore;
 use folders::{MAX_FOLDER_NUMBER, Usage};
 
@@ -46,12 +46,16 @@ const MAX_STORES: usize = 9;
 /// The configuration of a [`Playground`].
 #[derive(Debug, Clone)]
 pub struct PlaygroundConfig {
-    /// The address of the scheduler (PD in TiKV's words) for clients.
-    pub pd_addr: String,
+    /// The address of each member of the scheduler (PD in TiKV's words). There is at least one.
+    pub pd_addrs: Vec<String>,
     /// The address of the scheduler's status pages.
     pub status_addr: String,
     /// The address of each store.
     pub addrs: Vec<String>,
+    /// The addresses of the stores' status pages. Stores without one get a free port.
+    pub store_status_addrs: Vec<String>,
+    /// True if a new cluster holds only raw keys.
+    pub raw_only: bool,
     /// The data directory. If it contains stores that were added in an earlier run, the playground
     /// restarts them too.
     pub data: PathBuf,
@@ -78,8 +82,8 @@ impl PlaygroundConfig {
 
 /// Additional pages, served beside the status pages.
 pub struct Pages {
-    /// The pages of the scheduler.
-    pub scheduler: Box<dyn FnOnce(Arc<Driver>) -> Router + Send>,
+    /// The pages of each member of the scheduler.
+    pub scheduler: Box<dyn FnMut(Arc<Driver>) -> Router + Send>,
     /// The pages of each store.
     pub store: fn(Watch) -> Router,
 }
@@ -115,7 +119,6 @@ pub struct Playground {
     config: PlaygroundConfig,
     schedulers: LocalGroup,
     store_pages: fn(Watch) -> Router,
-    status_addrs: Vec<String>,
     places: Vec<Place>,
     /// The number of used folders, with those of lost and removed stores.
     folder_count: usize,
@@ -127,72 +130,40 @@ impl Playground {
     /// Starts the scheduler and all stores. Clients can connect as soon as this returns. A new
     /// cluster begins with one copy of its data; see [`Playground::wait_for_copies`]. A store
     /// with a lost or corrupt folder stays down; see [`Playground::take_losses`].
+    /// 
+    /// The start may wait long for the scheduler's leader and for ids. If `interrupted` completes
+    /// first, it shuts everything down and returns `None`.
     ///
     /// # Errors
     /// All stores are lost, a store's folder cannot be read, two folders have the same store, or
     /// another error of [`Scheduler::start`] or [`StoreServer::start`]. Everything that was already
     /// started is shut down.
-    pub async fn start(config: PlaygroundConfig, pages: Pages) -> Result<Playground, AnyError> {
-        Self::start_with_status_addrs(config, pages, Vec::new()).await
-    }
-
-    /// Works like [`Playground::start`], with the addresses of the stores' status pages. Stores
-    /// without an address get a free port.
-    pub async fn start_with_status_addrs(
+    pub async fn start(
         config: PlaygroundConfig,
         pages: Pages,
-        status_addrs: Vec<String>,
-    ) -> Result<Playground, AnyError> {
-        let mut once = Some(pages.scheduler);
-        let of_scheduler =
-            move |driver| once.take().map_or_else(Router::new, |pages| pages(driver));
-        let options = Options::default();
-        Self::start_with_options(config, options, of_scheduler, pages.store, status_addrs).await
-    }
-
-    /// Works like [`Playground::start_with_status_addrs`], with options of the scheduler. If they
-    /// list several members, these replace `config.pd_addr`, and each gets its `scheduler_pages`.
-    pub async fn start_with_options(
-        config: PlaygroundConfig,
-        options: Options,
-        scheduler_pages: impl FnMut(Arc<Driver>) -> Router + Send + 'static,
-        store_pages: fn(Watch) -> Router,
-        status_addrs: Vec<String>,
-    ) -> Result<Playground, AnyError> {
-        let never = std::future::pending();
-        let started =
-            Self::start_until(config, options, scheduler_pages, store_pages, status_addrs, never);
-        Ok(started.await?.expect("nothing interrupts the start"))
-    }
-
-    /// Works like [`Playground::start_with_options`], which may wait long for the scheduler's leader
-    /// and for ids. If `interrupted` completes first, shuts everything down and returns `None`.
-    pub async fn start_until(
-        config: PlaygroundConfig,
-        options: Options,
-        scheduler_pages: impl FnMut(Arc<Driver>) -> Router + Send + 'static,
-        store_pages: fn(Watch) -> Router,
-        status_addrs: Vec<String>,
         interrupted: impl Future<Output = ()>,
     ) -> Result<Option<Playground>, AnyError> {
         super::Part::Cluster.require()?;
         // The stores of an earlier run start, too, and keep their copies.
         let max_replicas = replicas(config.addrs.len().max(folders::highest_number(&config.data)));
         let settings = SchedulerSettings {
-            addr: config.pd_addr.clone(),
+            addr: config.pd_addrs.first().cloned().unwrap_or_default(),
+            advertise_addr: None,
             status_addr: config.status_addr.clone(),
             data: config.data.join("scheduler"),
+            members: config.pd_addrs.clone(),
+            raw_only: config.raw_only,
             log: String::new(),
+            gc: GcTimes::default(),
             schedule: Schedule { max_replicas, ..Schedule::default() },
             security: Security::default(),
         };
-        let schedulers = start_schedulers(settings, options, Box::new(scheduler_pages)).await;
+        let schedulers = start_schedulers(settings, pages.scheduler).await;
         let schedulers = schedulers.map_err(|error| rename_flag(error, "--addr", "--pd-addr"))?;
         let mut playground = Playground {
             config,
             schedulers,
-            store_pages,
-            status_addrs,
+            store_pages: pages.store,
             places: Vec::new(),
             folder_count: 0,
             losses: Vec::new(),
@@ -281,8 +252,9 @@ impl Playground {
     }
 
     fn settings(&self, n: usize) -> Settings {
+        let status_addr = self.config.store_status_addrs.get(n);
         Settings {
-            status_addr: self.status_addrs.get(n).map_or("127.0.0.1:0", String::as_str).into(),
+            status_addr: status_addr.map_or("127.0.0.1:0", String::as_str).into(),
             scheduler: self.schedulers.addrs(),
             addr: self.config.addr(n),
             cache_bytes: self.config.cache_bytes,
@@ -528,20 +500,18 @@ async fn restart_store(
 // An `async fn` is compiled in each program that awaits it. These two futures are compiled here, once.
 fn start_schedulers(
     settings: SchedulerSettings,
-    options: Options,
     pages: Box<dyn FnMut(Arc<Driver>) -> Router + Send>,
 ) -> BoxFuture<'static, Result<LocalGroup, AnyError>> {
-    Box::pin(LocalGroup::start(settings, options, pages))
+    Box::pin(LocalGroup::start(settings, pages))
 }
 
 fn start_store(
     of: &Settings,
     pages: fn(Watch) -> Router,
 ) -> BoxFuture<'_, Result<StoreServer, AnyError>> {
-    let mut options = store::Options::default();
-    options.advertise_addr = through_loopback(&of.addr);
+    let settings = Settings { advertise_addr: through_loopback(&of.addr), ..of.clone() };
     Box::pin(async move {
-        start_store_with_options(of, &options, pages).await.map_err(folders::advise_older_copy)
+        super::start_store(&settings, pages).await.map_err(folders::advise_older_copy)
     })
 }
 

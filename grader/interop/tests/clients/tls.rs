@@ -99,7 +99,7 @@ async fn start(dir: &Path, authority: &Authority) -> (Scheduler, Vec<StoreServer
         ..Flags::default()
     };
     let settings = SchedulerSettings::read(flags).expect("the flags are right");
-    let scheduler = Scheduler::start(&settings).await.expect("it starts");
+    let scheduler = Scheduler::start(&settings, |_| Router::new()).await.expect("it starts");
     let mut stores = Vec::new();
     for number in 0..3 {
         let settings = Settings {

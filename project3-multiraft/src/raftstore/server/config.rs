@@ -1,7 +1,7 @@
 //! The settings of the binary: a TOML file, and flags that override it. The errors name the field
 //! that is wrong.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use serde::Deserialize;
@@ -9,7 +9,7 @@ use serde::Deserialize;
 use standalone::server::{Security, SecurityFlags};
 
 use super::Links;
-use crate::process::{flag_text, is_usable_name};
+use crate::process::{flag_text, is_usable_name, read_config};
 use crate::security::SecurityTable;
 
 /// The settings in the file. All fields are optional.
@@ -49,6 +49,11 @@ pub struct Flags {
     #[arg(long, value_name = "HOST:PORT")]
     pub addr: Option<String>,
 
+    /// The address that clients and stores are told, if it differs from --addr, as in a container
+    /// or behind NAT
+    #[arg(long, value_name = "HOST:PORT")]
+    pub advertise_addr: Option<String>,
+
     /// The address of `/status` and `/metrics` [default: 127.0.0.1:0]
     #[arg(long, value_name = "HOST:PORT")]
     pub status_addr: Option<String>,
@@ -70,30 +75,6 @@ pub struct Flags {
     #[arg(long, value_name = "N")]
     pub log_entries: Option<u64>,
 
-    /// Ask a majority before each read, instead of using leases, which rely on clocks that run at
-    /// about the same speed. Use the same setting on all stores
-    #[arg(long)]
-    pub no_leases: bool,
-
-    /// The log filter, such as `info` or `debug`; the log goes to standard error [default: info]
-    #[arg(long, value_name = "FILTER")]
-    pub log: Option<String>,
-
-    /// The certificates of encrypted connections.
-    #[command(flatten)]
-    pub security: SecurityFlags,
-}
-
-/// Optional settings. Unlike [`Flags`] and [`Settings`], which callers build field by field, this
-/// type can grow. Start from the default value.
-#[derive(Debug, Default, Clone, Args)]
-#[non_exhaustive]
-pub struct Options {
-    /// The address that clients and stores are told, if it differs from --addr, as in a container
-    /// or behind NAT
-    #[arg(long, value_name = "HOST:PORT")]
-    pub advertise_addr: Option<String>,
-
     /// The size of the entries in the logs of all regions together, in MiB. Use the same setting on
     /// all stores [default: 256]
     #[arg(long, value_name = "N")]
@@ -108,28 +89,19 @@ pub struct Options {
     /// cluster: use it only if most stores are lost
     #[arg(long)]
     pub accept_older_copy: bool,
-}
 
-impl Options {
-    /// Fills in unset options from the file named in `flags`.
-    ///
-    /// # Errors
-    /// As [`Settings::read`].
-    pub fn read(mut self, flags: &Flags) -> Result<Options, String> {
-        let file = flags.config.as_deref().map(FileConfig::read).transpose()?.unwrap_or_default();
-        let security = flags.security.clone().or(file.security.into());
-        let name = flags.addr.clone().or(file.addr).filter(|addr| is_usable_name(addr, &security));
-        self.advertise_addr = self.advertise_addr.or(file.advertise_addr).or(name);
-        self.log_mib = self.log_mib.or(file.log_mib);
-        self.reserve_mib = self.reserve_mib.or(file.reserve_mib);
-        self.log_bytes()?;
-        Ok(self)
-    }
+    /// Ask a majority before each read, instead of using leases, which rely on clocks that run at
+    /// about the same speed. Use the same setting on all stores
+    #[arg(long)]
+    pub no_leases: bool,
 
-    /// Returns the budget for all logs in bytes.
-    pub(super) fn log_bytes(&self) -> Result<u64, String> {
-        mib("log-mib", self.log_mib, 256 << 20)
-    }
+    /// The log filter, such as `info` or `debug`; the log goes to standard error [default: info]
+    #[arg(long, value_name = "FILTER")]
+    pub log: Option<String>,
+
+    /// The certificates of encrypted connections.
+    #[command(flatten)]
+    pub security: SecurityFlags,
 }
 
 /// The complete settings of a store.
@@ -139,6 +111,8 @@ pub struct Settings {
     pub scheduler: String,
     /// The address for clients and other stores.
     pub addr: String,
+    /// The address that clients and stores are told, if it is not that of the socket.
+    pub advertise_addr: Option<String>,
     /// The address of the status pages and the metrics.
     pub status_addr: String,
     /// The data directory.
@@ -149,6 +123,12 @@ pub struct Settings {
     pub split_bytes: u64,
     /// The number of entries at which a log is truncated.
     pub log_entries: u64,
+    /// The size of the entries in all logs together, in bytes.
+    pub log_bytes: u64,
+    /// The free disk space below which the store takes no new values. The default depends on the disk.
+    pub reserve_bytes: Option<u64>,
+    /// True if the store starts although its directory is an older copy.
+    pub accepts_older_copy: bool,
     /// True if a leader may read without asking a majority while its lease is valid, that is, while
     /// no other leader can have been elected. Must be the same on all stores.
     pub leases: bool,
@@ -166,11 +146,15 @@ impl Settings {
         Settings {
             scheduler: "127.0.0.1:2379".into(),
             addr: "127.0.0.1:20160".into(),
+            advertise_addr: None,
             status_addr: "127.0.0.1:0".into(),
             data: data.into(),
             cache_bytes: 64 << 20,
             split_bytes: 16 << 20,
             log_entries: 10_000,
+            log_bytes: 256 << 20,
+            reserve_bytes: None,
+            accepts_older_copy: false,
             leases: true,
             log: "info".into(),
             security: Security::default(),
@@ -183,10 +167,7 @@ impl Settings {
     /// # Errors
     /// A message that names the file or the field, and the allowed values.
     pub fn read(flags: Flags) -> Result<Settings, String> {
-        let file = match &flags.config {
-            Some(path) => FileConfig::read(path)?,
-            None => FileConfig::default(),
-        };
+        let file: FileConfig = read_config(flags.config.as_deref())?;
         let data = flags.data.or(file.data);
         let data = data.ok_or("`data` is missing: give a directory, with --data or in the file")?;
         let usual = Settings::new(data);
@@ -196,17 +177,25 @@ impl Settings {
         if log_entries == 0 {
             return Err("`log-entries` is 0: a log must hold at least one entry".into());
         }
+        let security = flags.security.or(file.security.into()).read()?;
+        let addr = flags.addr.or(file.addr).unwrap_or(usual.addr);
+        let host_name = is_usable_name(&addr, &security).then(|| addr.clone());
+        let reserve_mib = flags.reserve_mib.or(file.reserve_mib);
         Ok(Settings {
             scheduler: flags.scheduler.or(file.scheduler).unwrap_or(usual.scheduler),
-            addr: flags.addr.or(file.addr).unwrap_or(usual.addr),
+            addr,
+            advertise_addr: flags.advertise_addr.or(file.advertise_addr).or(host_name),
             status_addr: flags.status_addr.or(file.status_addr).unwrap_or(usual.status_addr),
             data: usual.data,
             cache_bytes: usize::try_from(cache).unwrap_or(usize::MAX),
             split_bytes: mib("split-mib", flags.split_mib.or(file.split_mib), usual.split_bytes)?,
             log_entries,
+            log_bytes: mib("log-mib", flags.log_mib.or(file.log_mib), usual.log_bytes)?,
+            reserve_bytes: reserve_mib.map(|mib| mib.saturating_mul(1 << 20)),
+            accepts_older_copy: flags.accept_older_copy,
             leases: !(flags.no_leases || file.no_leases.unwrap_or(false)),
             log: flags.log.or(file.log).unwrap_or(usual.log),
-            security: flags.security.or(file.security.into()).read()?,
+            security,
             links: usual.links,
         })
     }
@@ -218,12 +207,6 @@ fn mib(field: &str, given: Option<u64>, usual: u64) -> Result<u64, String> {
         None => Ok(usual),
         Some(n) if (1..=1 << 20).contains(&n) => Ok(n << 20),
         Some(n) => Err(format!("`{field}` is {n}: it must be 1 to 1048576")),
-    }
-}
-
-impl FileConfig {
-    fn read(path: &Path) -> Result<Self, String> {
-        crate::process::read_config(path)
     }
 }
 
@@ -239,6 +222,7 @@ mod tests {
             (Flags { split_mib: Some(0), ..flags() }, "`split-mib` is 0"),
             (Flags { cache_mib: Some(0), ..flags() }, "`cache-mib` is 0"),
             (Flags { log_entries: Some(0), ..flags() }, "`log-entries` is 0"),
+            (Flags { log_mib: Some(0), ..flags() }, "`log-mib` is 0"),
             (Flags { config: Some("/nowhere.toml".into()), ..flags() }, "--config /nowhere.toml"),
         ];
         for (flags, complaint) in cases {

@@ -66,7 +66,7 @@ mod stamps;
 mod start;
 mod status;
 
-pub use config::{Flags, Options, Settings};
+pub use config::{Flags, Settings};
 pub use driver::{Inputs, Order};
 pub use identity::{has_store, reserve_id, stored_id};
 pub use links::Links;

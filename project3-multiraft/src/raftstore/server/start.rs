@@ -21,7 +21,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
 use super::commits::Commits;
-use super::config::{Options, Settings};
+use super::config::Settings;
 use super::driver::{Counts, Driver, Inputs, Order};
 use super::identity::{self, identify};
 use super::intake::Intake;
@@ -103,22 +103,12 @@ impl StoreServer {
         observers: Vec<Box<dyn PeerObserver>>,
         clients: impl FnOnce(Handles) -> Served<C>,
     ) -> Result<StoreServer, AnyError> {
-        Self::start_with_options(settings, &Options::default(), observers, clients).await
-    }
-
-    /// Works like [`StoreServer::start`], with more settings.
-    pub async fn start_with_options<C: Clients>(
-        settings: &Settings,
-        options: &Options,
-        observers: Vec<Box<dyn PeerObserver>>,
-        clients: impl FnOnce(Handles) -> Served<C>,
-    ) -> Result<StoreServer, AnyError> {
         crate::stages::require_store()?;
         let failed = |error| advise_start(&settings.data, error);
         let lost = |error| advise(&settings.data, error);
         let mut data = DataDir::open(&settings.data, &LAYOUT).map_err(|e| lost(e.into()))?;
         let spare = Spare::release(data.path());
-        let advertised = options.advertise_addr.as_deref();
+        let advertised = settings.advertise_addr.as_deref();
         // Only check the address for now. Opening large files takes many seconds, and clients would
         // wait at an open port instead of going to the new leaders.
         let trial = Listener::bind_advertised(&settings.addr, advertised).await?;
@@ -138,7 +128,7 @@ impl StoreServer {
         let record = Record::load(data.path()).map_err(lost)?;
         let neighbours = Stores::new(identity.store_id, pd.clone(), record);
         while let Err(error) =
-            stamps::check(&neighbours, data.path(), options.accept_older_copy).await
+            stamps::check(&neighbours, data.path(), settings.accepts_older_copy).await
         {
             retries.wait(error).await.map_err(failed)?;
         }
@@ -153,7 +143,7 @@ impl StoreServer {
         let extras = Extras::keep_written(&mut config.raft);
         config.tick = TICK;
         let cache_bytes = MemoryBudget::of(settings.cache_bytes).entries;
-        let budget = Budget { cache_bytes, log_bytes: options.log_bytes()? };
+        let budget = Budget { cache_bytes, log_bytes: settings.log_bytes };
         let opened = server::open(data.path(), settings.cache_bytes, |kv, log| {
             Store::open_as_server(kv, log.clone(), config.clone(), budget, Node::new, 0)
         });
@@ -185,7 +175,7 @@ impl StoreServer {
         let (inputs, incoming) = Inputs::new();
         let storage = RaftStorage::new(inputs.clone()).in_cluster(pd.cluster());
         let storage = Arc::new(storage.on_store(id));
-        let reserve = options.reserve_mib.map(|mib| mib.saturating_mul(1 << 20));
+        let reserve = settings.reserve_bytes;
         let space = Space::new(id, kv.clone(), spare, storage.clone(), reserve);
         let (done, dones) = mpsc::unbounded_channel();
         let (counts, counted) = watch::channel(Counts {

@@ -2,42 +2,34 @@
 //! invalid field.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use serde::Deserialize;
 use standalone::server::{Security, SecurityFlags};
 
-use crate::process::{flag_text, is_usable_name};
+use crate::process::{flag_text, is_usable_name, read_config};
 use crate::scheduler::{Config, Millis, Policy};
 use crate::security::SecurityTable;
 
 /// The settings file. Every field is optional.
 #[derive(Debug, Default, Clone, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-pub struct FileConfig {
-    /// The same as `--addr`.
-    pub addr: Option<String>,
-    /// The same as `--status-addr`.
-    pub status_addr: Option<String>,
-    /// The same as `--data`.
-    pub data: Option<PathBuf>,
-    /// The same as `--log`.
-    pub log: Option<String>,
-    /// The settings of the scheduler itself.
-    pub schedule: Schedule,
-    /// The same as `--gc-interval` of `tinykv scheduler`. Project 3 has no versions to collect.
-    #[serde(deserialize_with = "flag_text")]
-    pub gc_interval: Option<String>,
-    /// The same as `--gc-life-time` of `tinykv scheduler`.
-    #[serde(deserialize_with = "flag_text")]
-    pub gc_life_time: Option<String>,
-    // Private, because its type is.
-    security: SecurityTable,
+struct FileConfig {
+    addr: Option<String>,
     advertise_addr: Option<String>,
+    status_addr: Option<String>,
+    data: Option<PathBuf>,
     #[serde(deserialize_with = "flag_text")]
     members: Option<String>,
     raw_only: bool,
+    log: Option<String>,
+    #[serde(deserialize_with = "flag_text")]
+    gc_interval: Option<String>,
+    #[serde(deserialize_with = "flag_text")]
+    gc_life_time: Option<String>,
+    schedule: Schedule,
+    security: SecurityTable,
     // Each flag is also a field at the top of the file. These override the table `[schedule]`.
     max_replicas: Option<usize>,
     max_store_down_time: Option<String>,
@@ -47,18 +39,18 @@ pub struct FileConfig {
 /// The table `[schedule]`. The fields are those of [`Config`].
 #[derive(Debug, Default, Clone, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-pub struct Schedule {
-    pub max_replicas: Option<usize>,
-    pub max_store_down_time: Option<String>,
-    pub disconnect_after: Option<String>,
-    pub leader_schedule_limit: Option<usize>,
-    pub region_schedule_limit: Option<usize>,
-    pub replica_schedule_limit: Option<usize>,
-    pub store_limit: Option<u64>,
-    pub max_pending_peers: Option<usize>,
-    pub region_schedule_policy: Option<String>,
-    pub leader_operator_timeout: Option<String>,
-    pub region_operator_timeout: Option<String>,
+struct Schedule {
+    max_replicas: Option<usize>,
+    max_store_down_time: Option<String>,
+    disconnect_after: Option<String>,
+    leader_schedule_limit: Option<usize>,
+    region_schedule_limit: Option<usize>,
+    replica_schedule_limit: Option<usize>,
+    store_limit: Option<u64>,
+    max_pending_peers: Option<usize>,
+    region_schedule_policy: Option<String>,
+    leader_operator_timeout: Option<String>,
+    region_operator_timeout: Option<String>,
 }
 
 /// The flags. Each overrides the same field of the file.
@@ -72,6 +64,11 @@ pub struct Flags {
     #[arg(long, value_name = "HOST:PORT")]
     pub addr: Option<String>,
 
+    /// The address that clients and stores are told, if it differs from --addr, as in a container
+    /// or behind NAT
+    #[arg(long, value_name = "HOST:PORT")]
+    pub advertise_addr: Option<String>,
+
     /// The address of `/status` and `/metrics` [default: 127.0.0.1:2381]
     #[arg(long, value_name = "HOST:PORT")]
     pub status_addr: Option<String>,
@@ -79,6 +76,15 @@ pub struct Flags {
     /// The data directory, created if missing
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
+
+    /// The addresses of three or five members, with this one's, separated by commas [default: a
+    /// single scheduler]
+    #[arg(long, value_name = "HOST:PORT,...", value_delimiter = ',')]
+    pub members: Vec<String>,
+
+    /// Create a cluster that holds only raw keys: they split anywhere, and transactions are refused
+    #[arg(long)]
+    pub raw_only: bool,
 
     /// The number of replicas of each region, which must be odd [default: 3]
     #[arg(long, value_name = "N")]
@@ -102,45 +108,80 @@ pub struct Flags {
     pub security: SecurityFlags,
 }
 
-/// Optional settings. Unlike [`Flags`] and [`Settings`], which callers build field by field, this
-/// type can grow. Start from the default value.
-#[derive(Debug, Default, Clone, Args)]
-#[non_exhaustive]
-pub struct Options {
-    /// The address that clients and stores are told, if it differs from --addr, as in a container
-    /// or behind NAT
-    #[arg(long, value_name = "HOST:PORT")]
+/// The complete settings.
+#[derive(Debug, Clone)]
+pub struct Settings {
+    /// The address for stores and clients.
+    pub addr: String,
+    /// The address that clients and stores are told, if it is not that of the socket.
     pub advertise_addr: Option<String>,
-
-    /// The addresses of three or five members, with this one's, separated by commas [default: a
-    /// single scheduler]
-    #[arg(long, value_name = "HOST:PORT,...", value_delimiter = ',')]
+    /// The address of the status pages, for people and Prometheus.
+    pub status_addr: String,
+    /// The data directory.
+    pub data: PathBuf,
+    /// The advertised addresses of all members, or none for a single scheduler.
     pub members: Vec<String>,
-
-    /// Create a cluster that holds only raw keys: they split anywhere, and transactions are refused
-    #[arg(long)]
+    /// True if a new cluster holds only raw keys.
     pub raw_only: bool,
+    /// The log filter.
+    pub log: String,
+    /// The times of the garbage collector.
+    pub gc: GcTimes,
+    /// The settings of the scheduler itself.
+    pub schedule: Config,
+    /// The encryption of all connections, except those to the status pages.
+    pub security: Security,
 }
 
-impl Options {
-    /// Fills in unset options from the file named in `flags`.
+/// The file's settings for the collector of `tinykv scheduler`. Project 3 has no versions to collect.
+#[derive(Debug, Default, Clone)]
+pub struct GcTimes {
+    /// The same as `--gc-interval`.
+    pub interval: Option<String>,
+    /// The same as `--gc-life-time`.
+    pub life_time: Option<String>,
+}
+
+impl Settings {
+    /// Combines the settings: flags override the file, and the file overrides the defaults.
     ///
     /// # Errors
-    /// As [`Settings::read`].
-    pub fn read(mut self, flags: &Flags) -> Result<Options, String> {
-        let file = flags.config.as_deref().map(FileConfig::read).transpose()?.unwrap_or_default();
-        self.raw_only |= file.raw_only;
-        if self.members.is_empty() {
-            self.members =
-                file.members.unwrap_or_default().split_terminator(',').map(Into::into).collect();
+    /// A message that names the file or the field, and the allowed values.
+    pub fn read(flags: Flags) -> Result<Settings, String> {
+        let file: FileConfig = read_config(flags.config.as_deref())?;
+        let or = |flag: Option<String>, file: Option<String>, default: &str| {
+            flag.or(file).unwrap_or_else(|| default.into())
+        };
+        let data = flags.data.or(file.data);
+        let mut schedule = file.schedule;
+        schedule.max_replicas = flags.max_replicas.or(file.max_replicas).or(schedule.max_replicas);
+        schedule.max_store_down_time =
+            flags.max_store_down_time.or(file.max_store_down_time).or(schedule.max_store_down_time);
+        schedule.region_schedule_policy = flags
+            .region_schedule_policy
+            .or(file.region_schedule_policy)
+            .or(schedule.region_schedule_policy);
+        let mut members = flags.members;
+        if members.is_empty() {
+            members.extend(file.members.unwrap_or_default().split_terminator(',').map(Into::into));
         }
-        let security = flags.security.clone().or(file.security.into());
-        let name = flags.addr.clone().or(file.addr).filter(|addr| {
-            self.members.contains(addr)
-                || (self.members.is_empty() && is_usable_name(addr, &security))
-        });
-        self.advertise_addr = self.advertise_addr.or(file.advertise_addr).or(name);
-        Ok(self)
+        let security = flags.security.or(file.security.into()).read()?;
+        let addr = or(flags.addr, file.addr, "127.0.0.1:2379");
+        let is_public =
+            members.contains(&addr) || (members.is_empty() && is_usable_name(&addr, &security));
+        let public_addr = is_public.then(|| addr.clone());
+        Ok(Settings {
+            addr,
+            advertise_addr: flags.advertise_addr.or(file.advertise_addr).or(public_addr),
+            status_addr: or(flags.status_addr, file.status_addr, "127.0.0.1:2381"),
+            data: data.ok_or("`data` is missing: give a directory, with --data or in the file")?,
+            members,
+            raw_only: flags.raw_only || file.raw_only,
+            log: or(flags.log, file.log, "info"),
+            gc: GcTimes { interval: file.gc_interval, life_time: file.gc_life_time },
+            schedule: schedule.check()?,
+            security,
+        })
     }
 
     /// Checks that `members` is empty, or is a group with the member at the address `own`.
@@ -160,66 +201,6 @@ impl Options {
             return wrong(&format!("add this member's address {own}, or give --advertise-addr"));
         }
         Ok(())
-    }
-}
-
-/// The complete settings.
-#[derive(Debug, Clone)]
-pub struct Settings {
-    /// The address for stores and clients.
-    pub addr: String,
-    /// The address of the status pages, for people and Prometheus.
-    pub status_addr: String,
-    /// The data directory.
-    pub data: PathBuf,
-    /// The log filter.
-    pub log: String,
-    /// The settings of the scheduler itself.
-    pub schedule: Config,
-    /// The encryption of all connections, except those to the status pages.
-    pub security: Security,
-}
-
-impl Settings {
-    /// Combines the settings: flags override the file, and the file overrides the defaults.
-    ///
-    /// # Errors
-    /// A message that names the file or the field, and the allowed values.
-    pub fn read(flags: Flags) -> Result<Settings, String> {
-        let file = match &flags.config {
-            Some(path) => FileConfig::read(path)?,
-            None => FileConfig::default(),
-        };
-        let or = |flag: Option<String>, file: Option<String>, default: &str| {
-            flag.or(file).unwrap_or_else(|| default.into())
-        };
-        let data = flags.data.or(file.data);
-        let mut schedule = file.schedule;
-        schedule.max_replicas = flags.max_replicas.or(file.max_replicas).or(schedule.max_replicas);
-        schedule.max_store_down_time =
-            flags.max_store_down_time.or(file.max_store_down_time).or(schedule.max_store_down_time);
-        schedule.region_schedule_policy = flags
-            .region_schedule_policy
-            .or(file.region_schedule_policy)
-            .or(schedule.region_schedule_policy);
-        Ok(Settings {
-            addr: or(flags.addr, file.addr, "127.0.0.1:2379"),
-            status_addr: or(flags.status_addr, file.status_addr, "127.0.0.1:2381"),
-            data: data.ok_or("`data` is missing: give a directory, with --data or in the file")?,
-            log: or(flags.log, file.log, "info"),
-            schedule: schedule.check()?,
-            security: flags.security.or(file.security.into()).read()?,
-        })
-    }
-}
-
-impl FileConfig {
-    /// Reads a settings file.
-    ///
-    /// # Errors
-    /// The file cannot be read, or has an unknown or invalid field.
-    pub fn read(path: &Path) -> Result<Self, String> {
-        crate::process::read_config(path)
     }
 }
 
@@ -326,7 +307,8 @@ mod tests {
     fn members_are_three_or_five_addresses_with_the_own_one() {
         let check = |list: &str| {
             let members = list.split_terminator(',').map(str::to_owned).collect();
-            Options { members, ..Options::default() }.check_members("a:1")
+            let flags = Flags { members, data: Some("d".into()), ..Flags::default() };
+            Settings::read(flags)?.check_members("a:1")
         };
         for good in ["", "a:1", "b:1,a:1,c:1", "a:1,a:2,a:3,a:4,[::1]:5"] {
             assert_eq!(check(good), Ok(()), "{good}");

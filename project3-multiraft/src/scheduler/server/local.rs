@@ -20,7 +20,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tonic::codegen::Service as _;
 
-use super::{Driver, Options, Scheduler, Settings};
+use super::{Driver, Scheduler, Settings};
 use crate::process::AnyError;
 use crate::scheduler::Cluster;
 
@@ -32,10 +32,9 @@ type PagesOf = Box<dyn FnMut(Arc<Driver>) -> Router + Send>;
 /// The members of a scheduler. At least one of them runs.
 pub struct LocalGroup {
     settings: Settings,
-    options: Options,
     // A mutex only so that the group can be shared.
     pages_of: Mutex<PagesOf>,
-    /// One for each address in `options.members`.
+    /// One for each address in `settings.members`.
     members: Vec<Option<Scheduler>>,
     /// The addresses on which the members listen.
     listen_addresses: Vec<String>,
@@ -46,45 +45,43 @@ pub struct LocalGroup {
 }
 
 impl LocalGroup {
-    /// Starts a member at each address in `options.members`, or a single scheduler. Port 0 picks a
+    /// Starts a member at each address in `settings.members`, or a single scheduler. Port 0 picks a
     /// free port. The second member's directory is `settings.data` with the suffix `-2`, and so on.
     ///
     /// # Errors
     /// As [`Scheduler::start`].
     pub async fn start(
         mut settings: Settings,
-        mut options: Options,
         mut pages_of: PagesOf,
     ) -> Result<LocalGroup, AnyError> {
         let (pages, mut members, mut front) = (watch::Sender::default(), Vec::new(), None);
-        if options.members.len() > 1 {
-            options.members = choose_ports(&options.members)?;
+        if settings.members.len() > 1 {
+            settings.members = choose_ports(&settings.members)?;
             let listener = crate::pages::bind(&settings.status_addr).await?;
             settings.status_addr = "127.0.0.1:0".into();
             let (addr, mut serving) = (listener.addr()?, JoinSet::new());
             serving.spawn(task(listener.serve(to_leader(pages.subscribe()), Stop::new())));
             front = Some((addr, serving));
-            members.resize_with(options.members.len(), || None);
+            members.resize_with(settings.members.len(), || None);
         } else {
-            options.members.clear();
-            options.advertise_addr = options.advertise_addr.or(through_loopback(&settings.addr));
-            let single = Scheduler::start_with_options(&settings, &options, &mut pages_of).await?;
-            options.members.push(single.addr().to_string());
+            settings.members.clear();
+            settings.advertise_addr = settings.advertise_addr.or(through_loopback(&settings.addr));
+            let single = Scheduler::start(&settings, &mut pages_of).await?;
+            settings.members.push(single.addr().to_string());
             members.push(Some(single));
         }
-        let (pages_of, sockets) = (Mutex::new(pages_of), options.members.clone());
-        options.members =
+        let (pages_of, sockets) = (Mutex::new(pages_of), settings.members.clone());
+        settings.members =
             sockets.iter().map(|at| through_loopback(at).unwrap_or(at.clone())).collect();
         let mut group = LocalGroup {
             settings,
-            options,
             pages_of,
             members,
             listen_addresses: sockets,
             pages,
             shared_status_server: front,
         };
-        for (n, address) in group.options.members.clone().iter().enumerate() {
+        for (n, address) in group.settings.members.clone().iter().enumerate() {
             if group.members[n].is_none()
                 && let Err(error) = group.revive(address).await
             {
@@ -97,7 +94,7 @@ impl LocalGroup {
 
     /// Returns the addresses of all members, with commas between them.
     pub fn addrs(&self) -> String {
-        self.options.members.join(",")
+        self.settings.members.join(",")
     }
 
     /// Returns the address of the leader's status pages.
@@ -113,7 +110,7 @@ impl LocalGroup {
     }
 
     fn position(&self, address: &str) -> Result<usize, String> {
-        let found = self.options.members.iter().position(|member| member == address);
+        let found = self.settings.members.iter().position(|member| member == address);
         found.ok_or_else(|| format!("{address} is not one of the schedulers {}", self.addrs()))
     }
 
@@ -146,11 +143,11 @@ impl LocalGroup {
             return Err(format!("{address} is already running").into());
         }
         let (addr, data) = (self.listen_addresses[n].clone(), self.data(n));
-        let settings = Settings { addr, data, ..self.settings.clone() };
-        self.options.advertise_addr = Some(address.to_owned());
+        let advertise_addr = Some(address.to_owned());
+        let settings = Settings { addr, advertise_addr, data, ..self.settings.clone() };
         let pages_of = self.pages_of.get_mut().unwrap_or_else(PoisonError::into_inner);
         self.members[n] =
-            Some(Scheduler::start_with_options(&settings, &self.options, pages_of).await?);
+            Some(Scheduler::start(&settings, pages_of).await?);
         self.publish();
         Ok(())
     }
@@ -168,7 +165,7 @@ impl LocalGroup {
     /// # Errors
     /// The new member cannot be started. The group must then be shut down.
     pub async fn replace_removed(&mut self) -> Result<(), AnyError> {
-        for (n, address) in self.options.members.clone().iter().enumerate() {
+        for (n, address) in self.settings.members.clone().iter().enumerate() {
             if let Some(removed) = self.members[n].take_if(|member| is_removed(member)) {
                 removed.shutdown().await;
                 std::fs::remove_dir_all(self.data(n))?;

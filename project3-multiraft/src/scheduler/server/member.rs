@@ -54,12 +54,12 @@ impl Replicated {
     pub(super) fn open(
         disk: &Disk,
         address: &str,
-        options: &super::Options,
+        settings: &super::Settings,
         data: Pairs,
         schedule: Config,
     ) -> Result<Replicated, AnyError> {
         crate::stages::require_member()?;
-        let mut members = options.members.clone();
+        let mut members = settings.members.clone();
         members.sort();
         let seed = draw(crc32fast::hash(address.as_bytes()).into());
         let mut raft = raftcore::Config {
@@ -75,7 +75,7 @@ impl Replicated {
             address: address.to_owned(),
             members,
             data,
-            raw_only: options.raw_only,
+            raw_only: settings.raw_only,
             raft,
             schedule,
             snapshot_entries: ENTRIES_PER_SNAPSHOT,
@@ -89,7 +89,7 @@ impl Replicated {
             )
             .into());
         }
-        if options.raw_only
+        if settings.raw_only
             && member.known_address().is_some()
             && member.saved(saved::RAW_ONLY).is_none()
         {

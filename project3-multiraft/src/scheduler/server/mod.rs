@@ -32,7 +32,7 @@ mod stand_in;
 mod start;
 mod status;
 
-pub use config::{FileConfig, Flags, Options, Settings};
+pub use config::{Flags, GcTimes, Settings};
 pub use disk::Disk;
 pub use driver::{Driver, Times};
 pub use local::LocalGroup;

@@ -1,7 +1,6 @@
 //! Starts and stops the scheduler's process.
 
 use std::net::SocketAddr;
-use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +14,7 @@ use tokio::task::JoinSet;
 use super::driver::Persistence;
 use super::links::{Inbox, Links, between_members};
 use super::member::Replicated;
-use super::{Disk, Driver, Options, Service, Settings, status};
+use super::{Disk, Driver, Service, Settings, status};
 use crate::process::AnyError;
 use crate::scheduler::replicated::has_member;
 use crate::scheduler::{Cluster, Config, Write, saved};
@@ -36,40 +35,23 @@ pub struct Scheduler {
     pages: (Arc<Driver>, Router),
 }
 
-// Programs may rely on both. `pages` lacks them, but only shares what the server's tasks use anyway.
-impl UnwindSafe for Scheduler {}
-impl RefUnwindSafe for Scheduler {}
-
 impl Scheduler {
     /// Opens the data directory, listens on both addresses and starts to serve. Stores and clients
     /// can connect as soon as this returns.
+    /// `pages_of` builds more pages, beside `/status` and `/metrics`.
     ///
     /// # Errors
     /// Stage 3C is not written, the data directory cannot be opened ([`Disk::open`]), its data is
     /// damaged, or an address is not free. Each error says what to do.
-    pub async fn start(settings: &Settings) -> Result<Scheduler, AnyError> {
-        Self::start_with(settings, |_| Router::new()).await
-    }
-
-    /// Works like [`Scheduler::start`], and serves more pages next to `/status` and `/metrics`.
-    pub async fn start_with(
+    pub async fn start(
         settings: &Settings,
-        pages_of: impl FnOnce(Arc<Driver>) -> Router,
-    ) -> Result<Scheduler, AnyError> {
-        Self::start_with_options(settings, &Options::default(), pages_of).await
-    }
-
-    /// Works like [`Scheduler::start_with`], with more settings.
-    pub async fn start_with_options(
-        settings: &Settings,
-        options: &Options,
         pages_of: impl FnOnce(Arc<Driver>) -> Router,
     ) -> Result<Scheduler, AnyError> {
         crate::stages::require_scheduler()?;
         // The disk comes first. So an accidental second start reports that the data is in use,
         // whatever its address.
         let disk = Disk::open(&settings.data).map_err(advise)?;
-        let advertised = options.advertise_addr.as_deref();
+        let advertised = settings.advertise_addr.as_deref();
         let listener = Listener::bind_advertised(&settings.addr, advertised).await?;
         // Some clients may dial a name that the certificate has, so this is not an error.
         if let Err(why) = settings.security.verify(Some(listener.advertised())) {
@@ -79,7 +61,7 @@ impl Scheduler {
         let pages = crate::pages::bind(&settings.status_addr).await?;
         let (addr, status_addr) = (listener.addr(), pages.addr()?);
 
-        let (persistence, log) = open(disk, listener.advertised(), settings, options)?;
+        let (persistence, log) = open(disk, listener.advertised(), settings)?;
         let cluster = match &persistence {
             Persistence::Alone(cluster, _) => Some(cluster.id()),
             Persistence::Replicated(_) => None,
@@ -160,26 +142,25 @@ fn open(
     mut disk: Disk,
     address: &str,
     settings: &Settings,
-    options: &Options,
 ) -> Result<(Persistence, Option<Disk>), AnyError> {
-    options.check_members(address)?;
+    settings.check_members(address)?;
     let now = SystemClock.unix_millis();
     let config = Config { seed: now, ..settings.schedule.clone() };
     let is_member = has_member(&disk.log())?;
     let mut data = if is_member { Vec::new() } else { disk.load().map_err(advise)? };
-    if options.raw_only && !data.is_empty() && !data.contains(&saved::raw_only()) {
+    if settings.raw_only && !data.is_empty() && !data.contains(&saved::raw_only()) {
         return Err(RAW_ONLY_REFUSAL.into());
     }
-    if is_member || options.members.len() > 1 {
-        let mut options = options.clone();
+    if is_member || settings.members.len() > 1 {
+        let mut settings = settings.clone();
         // A start without --members leaves a cluster without stores, which must not prevent a join.
         if !data.iter().any(|(key, _)| key == saved::BOOTSTRAPPED) {
-            options.raw_only |= std::mem::take(&mut data).contains(&saved::raw_only());
+            settings.raw_only |= std::mem::take(&mut data).contains(&saved::raw_only());
         }
-        let member = Replicated::open(&disk, address, &options, data, config)?;
+        let member = Replicated::open(&disk, address, &settings, data, config)?;
         return Ok((Persistence::Replicated(Box::new(member)), Some(disk)));
     }
-    if options.raw_only && data.is_empty() {
+    if settings.raw_only && data.is_empty() {
         let (key, value) = saved::raw_only();
         disk.raise_format().map_err(advise)?;
         disk.save(&[Write { key, value: Some(value) }], true).map_err(advise)?;

@@ -41,16 +41,12 @@ enum Command {
         #[command(flatten)]
         flags: scheduler::Flags,
         #[command(flatten)]
-        options: scheduler::Options,
-        #[command(flatten)]
         gc: gc::GcFlags,
     },
     /// Run a store of a cluster
     Store {
         #[command(flatten)]
         flags: store::Flags,
-        #[command(flatten)]
-        options: store::Options,
     },
     /// Rebuild a lost scheduler directory from the directories of stores
     RecoverScheduler {
@@ -96,20 +92,17 @@ fn run(command: Command) -> Result<(), AnyError> {
             log_to_stderr(&args.log)?;
             playground::run(&args, runtime()?)
         }
-        Command::Scheduler { flags, options, gc } => {
-            let options = options.read(&flags)?;
-            let file = flags.config.as_deref().map(scheduler::FileConfig::read).transpose()?;
-            let collector = gc::Collector::new(&gc, &file.unwrap_or_default())?;
+        Command::Scheduler { flags, gc } => {
             let settings = scheduler::Settings::read(flags)?;
+            let collector = gc::Collector::new(&gc, &settings.gc)?;
             log_to_stderr(&settings.log)?;
             // On two cores, a second worker would be woken for each timestamp and find no work.
-            raftkv::server::runtime()?.block_on(process::scheduler(&settings, &options, collector))
+            raftkv::server::runtime()?.block_on(process::scheduler(&settings, collector))
         }
-        Command::Store { flags, options } => {
-            let options = options.read(&flags)?;
+        Command::Store { flags } => {
             let settings = store::Settings::read(flags)?;
             log_to_stderr(&settings.log)?;
-            block_on(process::store(&settings, &options))?
+            block_on(process::store(&settings))?
         }
         Command::RecoverScheduler { data, from } => process::recover_scheduler(&data, &from),
         Command::Ctl(args) => runtime()?.block_on(ctl::run(args)),

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use multiraft::raftstore::server::Links;
-use multiraft::scheduler::server::{FileConfig, Options};
+use multiraft::scheduler::server::GcTimes;
 use standalone::server::net::through_loopback;
 use standalone::server::{Security, exit_on_panic, interrupted};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
-use txn::server::{Config, Playground, PlaygroundConfig, Solo};
+use txn::server::{Config, Pages, Playground, PlaygroundConfig, Solo};
 
 use crate::ctl::{DEFAULT_PD, DEFAULT_STATUS};
 use crate::dashboard::control::{Control, PlaygroundCommand};
@@ -107,7 +107,7 @@ async fn serve(args: &Args, scratch: &mut Option<TempDir>) -> Result<(), AnyErro
     // Watch for signals before anything is open, so that none leaves a temporary directory behind.
     let interrupted = interrupted()?;
     tokio::pin!(interrupted);
-    let collector = Collector::new(&args.gc, &FileConfig::default())?;
+    let collector = Collector::new(&args.gc, &GcTimes::default())?;
     if args.stores == 1 {
         if args.schedulers > 1 || args.raw_only {
             return Err(
@@ -119,36 +119,27 @@ async fn serve(args: &Args, scratch: &mut Option<TempDir>) -> Result<(), AnyErro
     *scratch = args.memory.then(temporary_directory).transpose()?;
     let data = scratch.as_ref().map_or(args.data.as_path(), TempDir::path);
     let links = Links::default();
+    // The members of an earlier run are needed for a majority.
+    let earlier = [5, 3].into_iter().find(|n| data.join(format!("scheduler-{n}")).exists());
+    let members = 0..args.schedulers.max(earlier.unwrap_or(1));
+    let members = members.map(|n| behind("pd-addr", &args.pd_addr, 10 * n));
+    let of_stores = |flag, first| (0..args.stores).map(move |n| behind(flag, first, n));
     let config = PlaygroundConfig {
-        pd_addr: behind("pd-addr", &args.pd_addr, 0)?,
+        pd_addrs: members.collect::<Result<_, _>>()?,
         status_addr: args.status_addr.clone(),
-        addrs: (0..args.stores).map(|n| behind("addr", &args.addr, n)).collect::<Result<_, _>>()?,
+        addrs: of_stores("addr", &args.addr).collect::<Result<_, _>>()?,
+        store_status_addrs: of_stores("store-status-addr", &args.store_status_addr)
+            .collect::<Result<_, _>>()?,
+        raw_only: args.raw_only,
         data: data.to_owned(),
         cache_bytes: usize::from(args.cache_mib) << 20,
         links: links.clone(),
     };
     let (control, mut commands) = Control::new(links)?;
     let (served, shown) = (control.clone(), collector.clone());
-    let pages = move |driver| dashboard::of_playground(driver, served.clone(), shown.clone());
-    // The members of an earlier run are needed for a majority.
-    let earlier = [5, 3].into_iter().find(|n| data.join(format!("scheduler-{n}")).exists());
-    let members = 0..args.schedulers.max(earlier.unwrap_or(1));
-    let mut options = Options::default();
-    options.raw_only = args.raw_only;
-    if members.len() > 1 {
-        let members = members.map(|n| behind("pd-addr", &args.pd_addr, 10 * n));
-        options.members = members.collect::<Result<_, _>>()?;
-    }
-    let status = (0..args.stores).map(|n| behind("store-status-addr", &args.store_status_addr, n));
-    let status = status.collect::<Result<_, _>>()?;
-    let start = Playground::start_until(
-        config,
-        options,
-        pages,
-        dashboard::of_store,
-        status,
-        &mut interrupted,
-    );
+    let of_scheduler = move |driver| dashboard::of_playground(driver, served.clone(), shown.clone());
+    let pages = Pages { scheduler: Box::new(of_scheduler), store: dashboard::of_store };
+    let start = Playground::start(config, pages, &mut interrupted);
     let Some(mut playground) = start.await? else { return Ok(()) };
     let pd = playground.schedulers().addrs();
     control.told(&pd, playground.slots());

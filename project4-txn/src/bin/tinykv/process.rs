@@ -7,7 +7,7 @@ use std::sync::Arc;
 use multiraft::process::{run_scheduler, run_store};
 use multiraft::raftstore::server as store;
 use multiraft::scheduler::server::{self as scheduler, Scheduler};
-use txn::server::start_store_with_options;
+use txn::server::start_store;
 
 use crate::gc::Collector;
 use crate::show::say;
@@ -16,7 +16,6 @@ use crate::{AnyError, dashboard};
 /// Runs a scheduler, and the garbage collector beside it.
 pub async fn scheduler(
     settings: &scheduler::Settings,
-    options: &scheduler::Options,
     collector: Arc<Collector>,
 ) -> Result<(), AnyError> {
     let pages = |driver| {
@@ -25,10 +24,10 @@ pub async fn scheduler(
     };
     let collect = |scheduler: &Scheduler| {
         // The collector is a client, so it uses the address that the certificate names.
-        let public = options.advertise_addr.clone().unwrap_or_else(|| scheduler.addr().to_string());
+        let public = settings.advertise_addr.clone().unwrap_or_else(|| scheduler.addr().to_string());
         collector.clone().start(public, settings.security.clone())
     };
-    run_scheduler(settings, options, pages, collect).await
+    run_scheduler(settings, pages, collect).await
 }
 
 /// Rebuilds the directory of a scheduler, and prints the next step.
@@ -43,8 +42,8 @@ pub fn recover_scheduler(data: &Path, from: &[PathBuf]) -> Result<(), AnyError> 
 }
 
 /// Runs a store.
-pub async fn store(settings: &store::Settings, options: &store::Options) -> Result<(), AnyError> {
+pub async fn store(settings: &store::Settings) -> Result<(), AnyError> {
     // With the same type as in the playground, the store is compiled only once.
-    let start = start_store_with_options(settings, options, dashboard::of_store as fn(_) -> _);
+    let start = start_store(settings, dashboard::of_store as fn(_) -> _);
     run_store(&settings.data, Box::pin(start)).await
 }

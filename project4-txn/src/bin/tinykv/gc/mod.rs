@@ -21,7 +21,7 @@ mod tests;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use multiraft::scheduler::server::{Driver, FileConfig};
+use multiraft::scheduler::server::{Driver, GcTimes};
 use serde_json::{Value, json};
 use standalone::server::Security;
 use tokio::sync::watch;
@@ -81,13 +81,13 @@ impl Collector {
     ///
     /// # Errors
     /// A message that names the wrong setting.
-    pub fn new(flags: &GcFlags, file: &FileConfig) -> Result<Arc<Collector>, String> {
+    pub fn new(flags: &GcFlags, file: &GcTimes) -> Result<Arc<Collector>, String> {
         let read = |name: &str, text: Option<&str>| {
             let parse = |text| time(text).map_err(|why| format!("`{name}` is \"{text}\": {why}"));
             text.map(parse).transpose()
         };
-        let interval = flags.gc_interval.or(read("gc-interval", file.gc_interval.as_deref())?);
-        let life_time = flags.gc_life_time.or(read("gc-life-time", file.gc_life_time.as_deref())?);
+        let interval = flags.gc_interval.or(read("gc-interval", file.interval.as_deref())?);
+        let life_time = flags.gc_life_time.or(read("gc-life-time", file.life_time.as_deref())?);
         if life_time == Some(Duration::ZERO) {
             return Err("`gc-life-time` is 0, so each collection would end all running \
                         transactions: use a longer time, or set `gc-interval` to 0 to keep all \

@@ -80,15 +80,17 @@ async fn until_records(client: &Client, key: &'static str, kinds: &[Op]) {
 async fn locks_in_all_regions_are_resolved_before_their_primary_is_collected() {
     let data = tempfile::tempdir().unwrap();
     let config = PlaygroundConfig {
-        pd_addr: ANY_PORT.into(),
+        pd_addrs: vec![ANY_PORT.into()],
         status_addr: ANY_PORT.into(),
         addrs: vec![ANY_PORT.into()],
+        store_status_addrs: Vec::new(),
+        raw_only: false,
         data: data.path().into(),
         cache_bytes: 1 << 20,
         links: Links::default(),
     };
     let pages = Pages { scheduler: Box::new(|_| Router::new()), store: |_| Router::new() };
-    let cluster = Playground::start(config, pages).await.unwrap();
+    let cluster = Playground::start(config, pages, std::future::pending()).await.unwrap().unwrap();
     let client = connect(cluster.scheduler().addr()).await;
     let start = an_hour_ago(&client).await;
     let secondaries: Vec<_> =
@@ -187,7 +189,7 @@ async fn the_collector_runs_by_itself_and_leaves_raw_data() {
     client.ask(&key, raw).await.unwrap();
     let start = |interval| {
         let flags = GcFlags { gc_interval: time(interval).ok(), gc_life_time: time("1ms").ok() };
-        let collector = Collector::new(&flags, &FileConfig::default()).unwrap();
+        let collector = Collector::new(&flags, &GcTimes::default()).unwrap();
         collector.start(server.pd_addr().to_string(), Security::default())
     };
     assert!(start("0").is_empty());
@@ -199,15 +201,14 @@ async fn the_collector_runs_by_itself_and_leaves_raw_data() {
 
 #[test]
 fn flags_override_the_file_and_wrong_times_are_refused() {
-    let mut file = FileConfig::default();
-    (file.gc_interval, file.gc_life_time) = (Some("5m".into()), Some("2h".into()));
+    let mut file = GcTimes { interval: Some("5m".into()), life_time: Some("2h".into()) };
     let flags = GcFlags { gc_interval: time("30s").ok(), gc_life_time: None };
     let collector = Collector::new(&flags, &file).unwrap();
     assert_eq!((collector.interval.as_secs(), collector.life_time.as_secs()), (30, 7_200));
-    file.gc_life_time = Some("7d".into());
+    file.life_time = Some("7d".into());
     assert_eq!(Collector::new(&flags, &file).unwrap().life_time.as_secs(), 7 * 24 * 3_600);
     for wrong in ["0", "", "5", "-1s", "1w", "18446744073709551615h"] {
-        file.gc_life_time = Some(wrong.into());
+        file.life_time = Some(wrong.into());
         assert!(Collector::new(&flags, &file).err().unwrap().starts_with("`gc-life-time` is"));
     }
 }
