@@ -2,7 +2,7 @@
 # Builds grade.exe, and checks its answers to a student of the toy course under Wine.
 
 LIB=$sdk CARGO_TARGET_X86_64_PC_WINDOWS_MSVC_LINKER=rust-lld \
-    cross_cargo "$windows" build --quiet --package grader --bin grade --no-default-features
+    cross_cargo "$windows" build --quiet --package grader --bin grade
 
 toy=$(mktemp -d)/'a toy'
 cp -r grader/tests/toy "$toy"

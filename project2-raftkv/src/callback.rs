@@ -10,7 +10,6 @@
 //! executor of `sim` does.
 
 use std::future::Future;
-use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -18,25 +17,24 @@ use futures_channel::oneshot;
 
 /// The end that sends the answer.
 #[derive(Debug)]
-pub struct Callback<T>(AssertUnwindSafe<oneshot::Sender<T>>);
+pub struct Callback<T>(oneshot::Sender<T>);
 
 /// The end that waits. It is a future of the answer, or of `None` if the callback was dropped
 /// without one.
 #[derive(Debug)]
-pub struct Waiter<T>(AssertUnwindSafe<oneshot::Receiver<T>>);
+pub struct Waiter<T>(oneshot::Receiver<T>);
 
 /// Creates a callback and its waiter.
 pub fn callback<T>() -> (Callback<T>, Waiter<T>) {
-    // A panic cannot leave half an answer in the channel.
     let (sender, receiver) = oneshot::channel();
-    (Callback(AssertUnwindSafe(sender)), Waiter(AssertUnwindSafe(receiver)))
+    (Callback(sender), Waiter(receiver))
 }
 
 impl<T> Callback<T> {
     /// Sends the answer and consumes the callback.
     pub fn complete(self, answer: T) {
         // The caller may have stopped waiting.
-        let _ = self.0.0.send(answer);
+        let _ = self.0.send(answer);
     }
 }
 
@@ -51,6 +49,6 @@ impl<T> Future for Waiter<T> {
     type Output = Option<T>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<T>> {
-        Pin::new(&mut self.0.0).poll(cx).map(Result::ok)
+        Pin::new(&mut self.0).poll(cx).map(Result::ok)
     }
 }

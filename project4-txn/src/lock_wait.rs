@@ -93,8 +93,7 @@ fn cycle<'e, E: Iterator<Item = &'e WaitForEntry>>(
     Some(Deadlock {
         lock_ts: last.wait_for_txn,
         lock_key: last.key.clone(),
-        // The Go client looks for this hash among its keys, to decide whether it can retry. An edge
-        // from a store of an older release has another hash.
+        // The Go client looks for this hash among its keys, to decide whether it can retry.
         deadlock_key_hash: fingerprint64(&held.key),
         deadlock_key: held.key,
         wait_chain,
@@ -119,16 +118,12 @@ impl LockWaits {
     }
 
     /// Adds `txn` to the table: it waits for `holder` to release `key`. The caller must still hold
-    /// the latch of `key`, so that it cannot miss a release between its check and this call.
+    /// the latch of `key`, so that it cannot miss a release between its check and this call. The
+    /// report of a deadlock shows the client's `tag`.
     ///
     /// # Errors
     /// `deadlock`, with the cycle, if `holder` already waits for `txn`.
-    pub fn wait(&self, txn: TimeStamp, holder: TimeStamp, key: &[u8]) -> Result<Wait> {
-        self.wait_with_tag(txn, holder, key, &[])
-    }
-
-    /// Works like [`LockWaits::wait`]. The report of a deadlock shows the client's `tag`.
-    pub(crate) fn wait_with_tag(
+    pub fn wait(
         &self,
         txn: TimeStamp,
         holder: TimeStamp,
@@ -273,7 +268,7 @@ mod tests {
     }
 
     fn wait(store: &LockWaits, txn: u64, holder: u64) -> Wait {
-        store.wait(txn.into(), holder.into(), &holder.to_be_bytes()).unwrap()
+        store.wait(txn.into(), holder.into(), &holder.to_be_bytes(), b"").unwrap()
     }
 
     #[test]
@@ -305,8 +300,8 @@ mod tests {
     #[test]
     fn a_deadlock_has_the_farmhash_of_the_held_key() {
         let waits = LockWaits::new();
-        let _first = waits.wait(1.into(), 2.into(), b"a").unwrap();
-        let Err(Error::Key(error)) = waits.wait(2.into(), 1.into(), b"z") else {
+        let _first = waits.wait(1.into(), 2.into(), b"a", b"").unwrap();
+        let Err(Error::Key(error)) = waits.wait(2.into(), 1.into(), b"z", b"") else {
             panic!("the second request closes a cycle")
         };
         assert_eq!(error.deadlock.unwrap().deadlock_key_hash, 0xb345_4265_b6df_75e3);

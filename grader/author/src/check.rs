@@ -9,8 +9,8 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result};
-use grader::generate::cut;
-use grader::generate::markers;
+use grader::model::cut;
+use grader::model::markers;
 use grader::grading::cargo_build;
 use grader::grading::grade::{Programs, long_forms, wanted};
 use grader::grading::report::progress::Progress;
@@ -29,7 +29,7 @@ use super::{quotations, steps, storms};
 use crate::anchors::anchors;
 use crate::zoo;
 
-pub use grader::model::holes::Complaint;
+use grader::model::holes::Complaint;
 
 /// Runs all checks that need no build.
 ///
@@ -71,9 +71,9 @@ pub fn check(workspace: &Workspace) -> Result<Vec<Complaint>> {
         }
     }
     let mut complaints = checker.complaints;
-    complaints.extend(zoo::check(workspace)?);
+    complaints.extend(bugs::check(workspace)?);
     complaints
-        .extend(zoo::FirstFailures::read(workspace)?.check(&course, &zoo::load(workspace)?.0));
+        .extend(zoo::FirstFailures::read(workspace)?.check(&course, &bugs::load(workspace)?.0));
     Ok(complaints)
 }
 

@@ -15,7 +15,7 @@ use grader::grading::viewer::page;
 use grader::model::course::Course;
 use grader::model::workspace::Workspace;
 
-pub use grader::grading::view::planted;
+use grader::grading::view::planted;
 
 /// A picture.
 #[derive(Debug, Clone, Copy)]

@@ -3,7 +3,7 @@
 //! The starter is created in memory from the reference, checked, and only then written. The same
 //! input gives the same bytes. These are the rules for each file:
 //!
-//! - Sources of student packages: the solutions are [cut](grader::generate::cut). The crate's root
+//! - Sources of student packages: the solutions are [cut](grader::model::cut). The crate's root
 //!   gets the function `hole` and the few `allow`s that cut code needs.
 //! - The [guides](show_guides) of the first stages, or of all, go into the documentation of their
 //!   holes.
@@ -28,8 +28,8 @@ use std::path::Path;
 
 use aho_corasick::{AhoCorasick, PatternID};
 use anyhow::{Context, Result, bail};
-use grader::generate::cut::Cut;
-use grader::generate::markers;
+use grader::model::cut::Cut;
+use grader::model::markers;
 use grader::generate::packages::show_guides;
 use grader::grading::cargo_build;
 use grader::model::base::{BASE, Base};
@@ -45,9 +45,9 @@ use toml_edit::{DocumentMut, Item, Table};
 use super::readme;
 use crate::zoo;
 
-pub use grader::cli::author::Assistant;
-pub use grader::generate::packages::{ALLOW, cut_package};
-pub use grader::model::tree::{leave_out_authors_parts, refuse_occupied};
+use grader::cli::author::Assistant;
+use grader::generate::packages::{ALLOW, cut_package};
+use grader::model::tree::{leave_out_authors_parts, refuse_occupied};
 
 /// The folders of the book's English and Chinese pages. Each has a table of contents.
 const BOOKS: [&str; 2] = ["docs/src", "docs/src/zh"];
@@ -142,21 +142,12 @@ fn is_warm_up(stage: &Stage) -> bool {
 }
 
 /// Makes a starter and writes it to `folder`.
+/// A `guided` starter shows the guides of all stages.
 ///
 /// # Errors
 /// The folder is not empty, the workspace is not a reference, a marker is wrong, or a solution
 /// would leak. Nothing is written in these cases.
 pub fn handout(
-    workspace: &Workspace,
-    course: &Course,
-    folder: &Path,
-    scope: &Scope,
-) -> Result<usize> {
-    write(workspace, course, folder, scope, false)
-}
-
-/// Works like [`handout`]. A `guided` starter shows the guides of all stages.
-pub(crate) fn write(
     workspace: &Workspace,
     course: &Course,
     folder: &Path,
@@ -231,7 +222,7 @@ fn make(workspace: &Workspace, course: &Course, scope: &Scope, guided: bool) -> 
 
 /// The zoo's patches for the solved stages. `grade bughunt` plants them.
 fn zoo_of(workspace: &Workspace, solved: &[Stage]) -> Result<Files> {
-    let (bugs, _) = zoo::load(workspace)?;
+    let (bugs, _) = bugs::load(workspace)?;
     let bugs = bugs.iter().filter(|bug| solved.iter().any(|stage| stage.id == bug.stage));
     bugs.map(|bug| Ok((bug.file.clone(), workspace.read(&bug.file)?.into()))).collect()
 }

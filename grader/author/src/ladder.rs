@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::{Context, Result};
-use grader::generate::cut::Cut;
+use grader::model::cut::Cut;
 use grader::generate::packages::cut_package;
 use grader::grading::cargo_build;
 use grader::grading::grade::{Options, Programs, runner, seeds, wanted};

@@ -3,7 +3,7 @@
 //! An upgrade copies them into any workspace, so they must not say whose code a stage has.
 
 use grader::model::course::{Course, Stage};
-use grader::model::language::{self, CHINESE_README, README_COPY};
+use grader::model::language::{self, CHINESE_README};
 use grader::model::tree::{self, Files};
 
 /// The parts of a README in one language.
@@ -40,7 +40,6 @@ pub(crate) fn add(files: &mut Files, course: &Course, solved: &[Stage], is_on_tr
     let read = |path: &str| tree::text(files, path).ok().map(str::to_owned);
     let chinese = language::with_chinese_links(&CHINESE.fill(course, solved, is_on_track), read);
     files.insert("README.md".into(), ENGLISH.fill(course, solved, is_on_track).into());
-    files.insert(README_COPY.into(), chinese.clone().into());
     files.insert(CHINESE_README.into(), chinese.into());
 }
 

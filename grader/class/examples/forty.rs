@@ -18,8 +18,8 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
 use author::{handout, zoo};
-use class::run::load;
-use grader::generate::cut::{self, Cut};
+use class::record::load;
+use grader::model::cut::{self, Cut};
 use grader::generate::submission;
 use grader::grading::grade::{self, Options};
 use grader::grading::limits;
@@ -118,7 +118,7 @@ fn make(folder: &Path) -> Result<()> {
     }
 
     // Known mistakes.
-    let (bugs, _) = zoo::load(&class.workspace)?;
+    let (bugs, _) = bugs::load(&class.workspace)?;
     for (stage, count) in BUGS {
         for bug in bugs.iter().filter(|bug| bug.stage == stage).take(count) {
             let mut files = reference.clone();

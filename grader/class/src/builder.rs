@@ -159,15 +159,6 @@ impl Workshop {
         &self.below[package]
     }
 
-    /// Returns the source folders of the student packages, such as `project1-standalone/src`.
-    pub fn source_folders(&self) -> Vec<String> {
-        self.course
-            .packages()
-            .iter()
-            .map(|package| format!("{}/src", self.folders[*package]))
-            .collect()
-    }
-
     /// Returns the reader of submissions for these stages.
     pub(crate) fn intake(&self, stages: &[&Stage]) -> Result<Intake> {
         Intake::new(&self.workspace, &self.course, stages, &self.frame)

@@ -249,7 +249,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode> {
         Some(Command::Why { report, id }) => {
             let book = Gradebook::load(&report)?;
             let id = book.find(&id).map_or(id, |entry| entry.id.clone());
-            let record = run::load(&report, |name| name == id)?
+            let record = record::load(&report, |name| name == id)?
                 .pop()
                 .with_context(|| format!("{} has no record of {id}", report.display()))?;
             let result = book.plan(record.worth)?.apply(&record);
@@ -457,7 +457,7 @@ fn one(submission: PathBuf, why: bool, how: How, plain: bool) -> Result<ExitCode
     let out = tempfile::tempdir_in(&plan.place).context("cannot create a temporary folder")?;
     (plan.out, plan.single) = (out.path().to_owned(), true);
     let progress = Progress::detect(plain);
-    let done = run::run_tracks(tracks, &plan, &progress, &say);
+    let done = run::run(tracks, &plan, &progress, &say);
     drop(progress);
     let scores = done?.scores;
     for score in &scores {

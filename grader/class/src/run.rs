@@ -27,7 +27,7 @@ use grader::model::workspace::Workspace;
 use crate::gradebook::{Gradebook, Options};
 use crate::inbox::{self, Entry};
 use crate::record::{self, Conditions, Score};
-pub use crate::record::{load, load_times, score_file};
+use crate::record::{load, load_times, score_file};
 use crate::sandbox::Kind;
 use crate::tracks::{self, Tracks};
 use crate::{folders, regrade};
@@ -92,17 +92,7 @@ pub struct Done {
 /// # Errors
 /// The sandbox fails its self-test, the reference does not get all points, or a folder cannot be
 /// used.
-pub fn run(
-    workspace: Workspace,
-    plan: &Plan,
-    progress: &Progress,
-    say: &dyn Fn(&str),
-) -> Result<Done> {
-    run_tracks(Tracks::of(workspace, false)?, plan, progress, say)
-}
-
-/// Works like [`run`], with a choice of the first track.
-pub(crate) fn run_tracks(
+pub(crate) fn run(
     tracks: Tracks,
     plan: &Plan,
     progress: &Progress,

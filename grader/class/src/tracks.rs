@@ -6,7 +6,7 @@
 
 use anyhow::Result;
 use author::handout;
-use grader::generate::cut::Cut;
+use grader::model::cut::Cut;
 use grader::generate::packages::cut_package;
 use grader::model::base::{BASE, Base};
 use grader::model::workspace::Workspace;

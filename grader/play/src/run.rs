@@ -85,7 +85,7 @@ fn run_while_moving(command: Command, moves_file: &Path) -> Result<Finished> {
         let limit = if last_moves.is_some() { ENDLESS } else { SLOW_START };
         now > last_change + limit
     };
-    Ok(process::run_timed(command, DAY, &mut is_stuck)?)
+    Ok(process::run_until(command, DAY, &mut is_stuck)?)
 }
 
 fn read_end(folder: &Path, finished: &Finished) -> Result<End> {

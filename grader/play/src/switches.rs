@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use grader::generate::bugs::Bug;
-use grader::generate::cut::{self, Function};
+use grader::model::cut::{self, Function};
 use grader::model::manifest;
 use grader::model::tree::{self, Files};
 

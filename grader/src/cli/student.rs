@@ -285,7 +285,7 @@ impl Upgrade {
         let work = if keep_passing { "grading and merging" } else { "merging" };
         let dir = app.here.join(&self.dir);
         let (mut plan, notes) =
-            app.during(work, || upgrade::plan_with(&app.workspace, &dir, choices))?;
+            app.during(work, || upgrade::plan(&app.workspace, &dir, choices))?;
         say(&(upgrade::render(&plan) + &notes));
         if self.dry_run {
             say("Nothing was changed: this was a dry run.\n");

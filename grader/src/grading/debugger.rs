@@ -13,7 +13,7 @@ use std::path::{MAIN_SEPARATOR, Path};
 
 use anyhow::Result;
 
-use crate::generate::cut;
+use crate::model::cut;
 use crate::grading::cargo_build;
 use crate::grading::grade::{Options, Programs, runner, wanted};
 use crate::grading::report::progress::Progress;

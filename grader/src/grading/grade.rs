@@ -300,7 +300,7 @@ pub(crate) fn record(
 ) -> Result<()> {
     // Do not save results from a scratch copy, because they are not the student's own.
     if workspace.shared_target.is_none() {
-        Results::add_for(workspace, course, report, sources)?;
+        Results::add(workspace, course, report, sources)?;
     }
     failures::record(workspace, course, report);
     Ok(())

@@ -38,20 +38,12 @@ pub struct Finished {
 /// # Errors
 /// The command cannot be started, or the system cannot wait for it.
 pub fn run(command: Command, backstop: Duration) -> io::Result<Finished> {
-    run_until(command, backstop, &mut || false)
+    run_until(command, backstop, &mut |_| false)
 }
 
 /// Works like [`run`], but the time is also up when `stop` returns true. It is asked often.
+/// It gets the process's time so far.
 pub fn run_until(
-    command: Command,
-    backstop: Duration,
-    stop: &mut dyn FnMut() -> bool,
-) -> io::Result<Finished> {
-    run_timed(command, backstop, &mut |_| stop())
-}
-
-/// Works like [`run_until`], and passes the process's time so far to `stop`.
-pub fn run_timed(
     command: Command,
     backstop: Duration,
     stop: &mut dyn FnMut(Duration) -> bool,
@@ -59,7 +51,7 @@ pub fn run_timed(
     run_counting_output(command, backstop, stop).map(|(finished, _)| finished)
 }
 
-/// Works like [`run_timed`], and also returns the number of bytes that the process has printed.
+/// Works like [`run_until`], and also returns the number of bytes that the process has printed.
 pub(crate) fn run_counting_output(
     mut command: Command,
     backstop: Duration,

@@ -95,16 +95,12 @@ impl Results {
     }
 
     /// Adds the results of a run and saves them.
+    /// `before` is the checksum of the sources from before the run.
     ///
     /// # Errors
     /// The sources cannot be read. If the results cannot be saved, that is not an error: the next
     /// run tries again.
-    pub fn add(workspace: &Workspace, course: &Course, report: &Report) -> Result<()> {
-        Self::add_for(workspace, course, report, checksum(workspace, course)?)
-    }
-
-    /// Works like [`Results::add`], with the checksum of the sources from `before` the run.
-    pub(crate) fn add_for(
+    pub(crate) fn add(
         workspace: &Workspace,
         course: &Course,
         report: &Report,

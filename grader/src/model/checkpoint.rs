@@ -25,7 +25,6 @@ use crate::model::{cut, given, hole_calls, markers, outline, track};
 
 /// The ids of the holes that came solved.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Solved(BTreeSet<String>);
 
 impl Solved {

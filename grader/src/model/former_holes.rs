@@ -8,7 +8,6 @@ use anyhow::{Result, bail};
 
 use crate::model::workspace::Workspace;
 
-pub use super::hole_calls::SKIPPED;
 
 /// The path of the list. Each line has the id of a hole, a file, a function, and optionally the
 /// beginnings of the names of its moved tests.

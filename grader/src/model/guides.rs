@@ -15,7 +15,6 @@ use crate::model::workspace::Workspace;
 /// The help for one function.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Guide {
     /// The id of the hole.
     pub hole: String,

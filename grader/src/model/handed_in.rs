@@ -34,7 +34,6 @@ const MAX_RECORD_BYTES: u64 = 16 << 20;
 
 /// A student's work.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct HandedIn {
     /// The Rust files in the `src` folders, and the files there that they include.
     pub sources: Files,
@@ -61,7 +60,6 @@ pub struct Release {
 
 /// The remarks about a merge.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Merge {
     /// The note that work of another release was merged.
     pub note: Option<String>,

@@ -207,17 +207,8 @@ impl Holes {
 
     /// Guesses which holes have the mistake that fails a test, the likeliest first. If the course
     /// lists no written hole for the test, the guess is `otherwise`, or the last written hole before it.
-    pub fn guess<'a>(
-        &self,
-        course: &'a Course,
-        test: &str,
-        otherwise: Option<&str>,
-    ) -> Vec<&'a Hole> {
-        self.guess_after(course, test, None, otherwise)
-    }
-
-    /// Works like [`guess`](Self::guess). The hole whose contract the failure has `quoted` comes first.
-    pub(crate) fn guess_after<'a>(
+    /// The hole whose contract the failure has `quoted` comes first.
+    pub(crate) fn guess<'a>(
         &self,
         course: &'a Course,
         test: &str,
@@ -258,7 +249,7 @@ impl Holes {
         test: &Test,
         quoted: Option<&str>,
     ) -> Vec<&'a Hole> {
-        let mut holes = self.guess_after(course, &test.name, quoted, Some(&test.after));
+        let mut holes = self.guess(course, &test.name, quoted, Some(&test.after));
         if holes.is_empty() {
             holes.extend(course.hole(&test.after).ok().map(|(_, hole)| hole));
         }

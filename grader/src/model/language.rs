@@ -13,10 +13,6 @@ pub(crate) const VARIABLE: &str = "TINYKV_LANG";
 /// The Chinese twin of `README.md`.
 pub const CHINESE_README: &str = "README.zh.md";
 
-/// A starter's copy of [`CHINESE_README`]. The `upgrade` of an older grader takes no unknown file
-/// from the top of a starter, so the next command restores the README from this copy.
-pub const README_COPY: &str = "grader/chinese-readme.txt";
-
 const ENGLISH_PAGES: &str = "docs/src/";
 const CHINESE_PAGES: &str = "docs/src/zh/";
 

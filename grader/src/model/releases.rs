@@ -33,7 +33,6 @@ pub struct Moves {
 
 /// A file that a student had changed, and that has moved.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Moved {
     /// The old path.
     pub from: String,

@@ -14,7 +14,6 @@ use crate::model::workspace::Workspace;
 
 /// One step of a chapter.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Step {
     /// The number in the heading.
     pub number: usize,

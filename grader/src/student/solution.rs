@@ -13,7 +13,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
-use crate::generate::markers;
+use crate::model::markers;
 use crate::grading::grade::{self, Options};
 use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;

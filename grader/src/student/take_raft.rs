@@ -7,8 +7,8 @@
 
 use anyhow::{Context, Result, ensure};
 
-use crate::generate::cut::{self, Cut};
-use crate::generate::markers;
+use crate::model::cut::{self, Cut};
+use crate::model::markers;
 use crate::model::base::Base;
 use crate::model::course::Course;
 use crate::model::tree::{self, Files};

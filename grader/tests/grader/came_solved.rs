@@ -4,7 +4,7 @@
 use std::fs;
 
 use author::handout::{Scope, starter};
-use grader::generate::cut::{Cut, cut_some};
+use grader::model::cut::{Cut, cut_some};
 use grader::model::tree::Files;
 
 use crate::finishing::write_stage_2;

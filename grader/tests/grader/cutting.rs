@@ -1,7 +1,7 @@
 //! Tests the markers, the blocks between them, and their replacements.
 
-use grader::generate::cut::{Cut, cut, cut_some, functions};
-use grader::generate::markers;
+use grader::model::cut::{Cut, cut, cut_some, functions};
+use grader::model::markers;
 
 fn refused(text: &str) -> Vec<String> {
     let errors = cut(text, Cut::Starter).unwrap_err();

@@ -147,12 +147,6 @@ fn an_upgrade_brings_the_chinese_files_and_names_files_exactly() {
         assert_eq!(old.read(file), newer.read(file));
     }
 
-    // An older grader leaves the README out, although it does the last step.
-    fs::remove_file(old.root.join("README.zh.md")).unwrap();
-    fs::remove_file(old.root.join(".grade/upgrade/added")).unwrap();
-    old.grade(&["list"]).ends(0);
-    assert_eq!(old.read("README.zh.md"), newer.read("README.zh.md"));
-
     old.append("docs/src/chapter-1.md", "my note\n");
     in_chinese(&old, &upgrade).ends(0).says("docs/src/chapter-1.md").omits(ONE);
 }

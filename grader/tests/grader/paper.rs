@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use grader::generate::cut;
+use grader::model::cut;
 use grader::model::tree;
 use grader::model::workspace::Workspace;
 

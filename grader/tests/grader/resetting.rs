@@ -1,6 +1,6 @@
 //! Tests `reset` in files that do not parse.
 
-use grader::generate::cut::{self, Place};
+use grader::model::cut::{self, Place};
 use grader::model::base::CutBody;
 use grader::model::workspace::Workspace;
 use grader::student::reset::body::restore;

@@ -4,7 +4,7 @@
 use author::similar::corpus;
 use author::similar::tokens::{names, tokens};
 use author::similar::winnow::{RUN, WINDOW, prints};
-use grader::generate::cut::{Cut, cut_some};
+use grader::model::cut::{Cut, cut_some};
 use grader::grading::grade::Options;
 use grader::grading::report::progress::Progress;
 use grader::model::track::{CORE_SOURCES, replaces};

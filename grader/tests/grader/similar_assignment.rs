@@ -1,6 +1,6 @@
 //! Tests `similar --stages` on the real course, whose crates lie inside of each other's folders.
 
-use grader::generate::cut::{Cut, cut_some};
+use grader::model::cut::{Cut, cut_some};
 use grader::model::tree::read_course;
 
 use crate::similar_report::{functions, paired, pairs};

@@ -43,7 +43,7 @@ fn spaces_and_line_breaks_between_tokens_change_nothing() {
 
 /// Writes the students' sources among these files into a folder, formatted with these settings.
 /// Returns false if there is no rustfmt.
-fn write_formatted(course: &Course, folder: &str, files: &Files, settings: &str) -> bool {
+fn writematted(course: &Course, folder: &str, files: &Files, settings: &str) -> bool {
     let crates = ["project1-standalone", "project2-raftkv/raft", "project4-txn"];
     let mut rustfmt = Command::new("rustfmt");
     rustfmt.args(["--edition", "2024", "--config", settings]);
@@ -74,7 +74,7 @@ fn rustfmt_hides_no_copy_and_makes_no_starter_suspicious() {
         ("class/starter-1", starter, usual),
         ("class/starter-2", starter, usual),
     ] {
-        if !write_formatted(&course, work, files, settings) {
+        if !writematted(&course, work, files, settings) {
             return sim_base::skip::skip("there is no rustfmt");
         }
     }

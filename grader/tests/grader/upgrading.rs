@@ -107,7 +107,7 @@ fn hand_out(old: &Course, file: &str, text: &str) {
 /// Upgrades as the graders up to 0.1.10 do: with a merge of lines, and nothing else.
 fn merge_only(old: &Course, newer: &str) {
     let workspace = Workspace::find(&old.root).unwrap();
-    let plan = upgrade::plan(&workspace, newer.as_ref()).unwrap();
+    let plan = upgrade::plan(&workspace, newer.as_ref(), upgrade::Choices::default()).unwrap().0;
     assert_eq!(plan.conflicts, []);
     upgrade::apply(&workspace, &plan).unwrap();
 }
@@ -154,7 +154,7 @@ fn given_code_that_became_a_hole_stays_where_it_is_needed() {
     // Stage 1 is begun, and stage 2 is not. `get` was given, with a skipped copy for a solution.
     let (get, scan) = ("crate::hole(\"1.get\", (self, key))", "crate::hole(\"2.scan\", (self,))");
     let signature = "pub fn get(&self, key: &str) -> Option<String> {";
-    let skipped = grader::model::former_holes::SKIPPED;
+    let skipped = grader::model::hole_calls::SKIPPED;
     let given = format!(
         "{signature} // given\n        self.pairs.get(key).cloned()\n    }}\n\n    {skipped}\n    {signature}"
     );
@@ -260,7 +260,7 @@ fn an_interrupted_upgrade_resumes() {
     let (old, new) = releases("interrupted");
     let newer = handed_out(&new, "interrupted-newer-starter");
     let workspace = Workspace::find(&old.root).unwrap();
-    let plan = upgrade::plan(&workspace, newer.as_ref()).unwrap();
+    let plan = upgrade::plan(&workspace, newer.as_ref(), upgrade::Choices::default()).unwrap().0;
     upgrade::prepare(&workspace, &plan).unwrap();
     // The power fails here, after the first file.
     let (first, content) = plan.write.iter().next().unwrap();
@@ -278,7 +278,7 @@ fn an_upgrade_that_fails_halfway_is_rolled_back() {
     let newer = handed_out(&new, "failing-newer-starter");
     let before = everything(&old);
     let workspace = Workspace::find(&old.root).unwrap();
-    let plan = upgrade::plan(&workspace, newer.as_ref()).unwrap();
+    let plan = upgrade::plan(&workspace, newer.as_ref(), upgrade::Choices::default()).unwrap().0;
     upgrade::prepare(&workspace, &plan).unwrap();
     // The last of the new files is lost.
     let last = plan.write.keys().next_back().unwrap();
@@ -308,7 +308,7 @@ fn an_interrupted_upgrade_leaves_other_workspaces_alone() {
     let (old, new) = releases("shared-target");
     let newer = handed_out(&new, "shared-target-newer-starter");
     let workspace = Workspace::find(&old.root).unwrap();
-    upgrade::prepare(&workspace, &upgrade::plan(&workspace, newer.as_ref()).unwrap()).unwrap();
+    upgrade::prepare(&workspace, &upgrade::plan(&workspace, newer.as_ref(), upgrade::Choices::default()).unwrap().0).unwrap();
     let other = Course::toy("shared-target-other");
     let before = other.read(LIB);
     let mut list = other.command(&["list"]);

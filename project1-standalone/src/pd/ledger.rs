@@ -19,6 +19,8 @@ pub enum Entry {
     TsoBound,
     /// The safe point of garbage collection.
     GcSafePoint,
+    /// The safe point of transactions.
+    TxnSafePoint,
 }
 
 impl Entry {
@@ -27,6 +29,7 @@ impl Entry {
             Entry::ClusterId => "cluster_id",
             Entry::TsoBound => "tso_bound",
             Entry::GcSafePoint => "gc_safe_point",
+            Entry::TxnSafePoint => "txn_safe_point",
         }
     }
 }
@@ -51,11 +54,7 @@ impl<S: Storage> Ledger<S> {
     /// # Errors
     /// Any error of the storage, and [`Error::Corrupt`] if the value does not have 8 bytes.
     pub async fn load(&self, entry: Entry) -> Result<u64> {
-        self.load_number(entry.name()).await
-    }
-
-    /// Like [`Ledger::load`], for the records that are private to PD's service.
-    pub(super) async fn load_number(&self, name: &str) -> Result<u64> {
+        let name = entry.name();
         let Some(bytes) = self.load_bytes(name).await? else { return Ok(0) };
         let bytes = <[u8; 8]>::try_from(&bytes[..]).map_err(|_| Error::Corrupt {
             file: "that was open".into(),

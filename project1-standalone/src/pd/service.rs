@@ -33,9 +33,6 @@ use crate::{Error, Result, Storage};
 /// The ledger's record of the holds.
 const HOLDS_RECORD: &str = "gc_holds";
 
-/// The ledger's record of the transaction safe point.
-const TXN_SAFE_POINT_RECORD: &str = "txn_safe_point";
-
 /// The service. Calls that only a real cluster needs answer UNIMPLEMENTED.
 pub struct PdService<T, S> {
     inner: Arc<Inner<T, S>>,
@@ -70,7 +67,7 @@ impl<T: Topology, S: Storage> PdService<T, S> {
     pub async fn new(topology: T, ledger: Ledger<S>, stop: Stop) -> Result<Self> {
         let tso = Mutex::new(Tso::new(ledger.load(Entry::TsoBound).await?));
         let safe_point = ledger.load(Entry::GcSafePoint).await?;
-        let txn_safe_point = ledger.load_number(TXN_SAFE_POINT_RECORD).await?;
+        let txn_safe_point = ledger.load(Entry::TxnSafePoint).await?;
         let holds = ledger.load_bytes(HOLDS_RECORD).await?.unwrap_or_default();
         let gc = Mutex::new(Gc { safe_point, txn_safe_point, holds: Holds::parse(&holds)? });
         Ok(PdService { inner: Arc::new(Inner { topology, ledger, tso, gc }), stop })
@@ -299,8 +296,7 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         let holds = gc.holds.barriers(SystemClock.now());
         let next = checked.and_then(|()| gc.safe_points().next_txn(&request, &holds));
         if let Ok(next) = &next {
-            let bytes = next.new_txn_safe_point.to_be_bytes().to_vec();
-            let saved = self.inner.ledger.save_bytes(TXN_SAFE_POINT_RECORD, bytes).await;
+            let saved = self.inner.ledger.save(Entry::TxnSafePoint, next.new_txn_safe_point).await;
             saved.map_err(|e| unavailable(&e))?;
             gc.txn_safe_point = next.new_txn_safe_point;
         }

@@ -29,7 +29,6 @@ const JOURNAL_BYTES: usize = 16 << 20;
 
 /// The shares of a store's memory for caches, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct MemoryBudget {
     pub data_pages: usize,
     /// Pages of the log. redb keeps changed pages in half of them. If a fold of the journal does

@@ -17,7 +17,6 @@ use super::{Inbox, RaftStorage};
 /// How short of disk space a store is. Each level also refuses the writes that the levels before it
 /// refuse. Project 3's server measures the disk, and its `space.rs` lists all writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Shortage {
     /// The store takes no new values.
     Short,
@@ -39,13 +38,8 @@ fn is_raw(key: &[u8]) -> bool {
 }
 
 impl<I: Inbox> RaftStorage<I> {
-    /// Refuses raw puts with this text from now on, or accepts them again.
-    pub fn set_shortage(&self, why: Option<String>) {
-        self.set_level(why.map(|why| (Shortage::Short, why)));
-    }
-
-    /// Works like [`RaftStorage::set_shortage`], for any level.
-    pub fn set_level(&self, level: Option<(Shortage, String)>) {
+    /// Refuses the writes of a level with this text from now on, or accepts them again.
+    pub fn set_shortage(&self, level: Option<(Shortage, String)>) {
         *self.shortage.write().unwrap_or_else(PoisonError::into_inner) = level;
     }
 

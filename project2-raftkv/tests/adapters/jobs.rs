@@ -2,7 +2,6 @@
 //! and 3 share this file. Work that a server gives to a thread waits here until the world runs it.
 
 use std::collections::BTreeMap;
-use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -33,7 +32,7 @@ pub fn engine_for_job(kv: &Engine, busy: bool) -> Engine {
     if !busy {
         return kv.clone();
     }
-    let (other, has_committed) = (AssertUnwindSafe(kv.clone()), AtomicBool::new(false));
+    let (other, has_committed) = (kv.clone(), AtomicBool::new(false));
     kv.before_each_step(move |is_commit| {
         if has_committed.swap(is_commit, Ordering::Relaxed) {
             let mut batch = WriteBatch::new();

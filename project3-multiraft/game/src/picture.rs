@@ -16,7 +16,6 @@ use story::Offer;
 /// The picture of a cluster.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS), ts(rename = "ClusterPicture"))]
-#[non_exhaustive]
 pub struct Picture {
     #[cfg_attr(test, ts(inline))]
     pub game: Tag,
@@ -46,7 +45,6 @@ pub struct Picture {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Tag {
     #[default]
     Cluster,
@@ -55,7 +53,6 @@ pub enum Tag {
 /// A region, as the peer with the newest epoch knows it.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Region {
     pub id: u64,
     /// The first key. It is empty in the first region. `fig+` lies just after `fig`.
@@ -80,7 +77,6 @@ pub struct Region {
 /// A newer epoch is greater. The version counts first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "(u64, u64)", into = "(u64, u64)")]
-#[non_exhaustive]
 pub struct Epoch {
     /// Grows with each split.
     pub version: u64,
@@ -104,7 +100,6 @@ impl From<Epoch> for (u64, u64) {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Peer {
     pub role: Role,
     /// The peer's own epoch, if it has data.
@@ -133,7 +128,6 @@ pub struct Peer {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS), ts(rename = "PeerRole"))]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Role {
     Leader,
     Follower,
@@ -157,7 +151,6 @@ pub enum Role {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Known {
     /// The region that the client would name.
     pub id: u64,
@@ -172,7 +165,6 @@ pub struct Known {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS), ts(rename = "ClusterRequest"))]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Request {
     pub key: String,
     /// A read has none.
@@ -190,7 +182,6 @@ pub struct Request {
 /// One way of a request to a store.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS), ts(rename = "ClusterAttempt"))]
-#[non_exhaustive]
 pub struct Attempt {
     pub store: u64,
     /// The region that the client has named.
@@ -202,7 +193,6 @@ pub struct Attempt {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS), ts(rename = "AttemptFate"))]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Fate {
     Served,
     /// The store has served it, although the named region does not have the key.
@@ -215,7 +205,6 @@ pub enum Fate {
 /// A store that has joined the cluster.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Store {
     pub id: u64,
     /// Empty for a healthy store.
@@ -226,7 +215,6 @@ pub struct Store {
 /// A fault that the player has given to a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub enum StoreState {
     #[serde(rename = "down")]
     Down,
@@ -244,7 +232,6 @@ pub enum StoreState {
 /// The steps that the scheduler takes for one region.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Plan {
     /// It is 0 for a split that the real scheduler knows only by its key.
     pub region: u64,

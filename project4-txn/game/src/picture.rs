@@ -20,7 +20,6 @@ use txn_suite::harness::rows::Ts;
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[cfg_attr(test, derive(ts_rs::TS), ts(rename = "TxnPicture"))]
-#[non_exhaustive]
 pub struct Picture {
     /// Tells the page which board to draw.
     pub game: Game,
@@ -43,7 +42,6 @@ pub struct Picture {
 /// A read of one key, alone or as a part of a scan.
 #[derive(Clone, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Reading {
     /// The name of the reader.
     pub client: String,
@@ -56,7 +54,6 @@ pub struct Reading {
 /// What a client's move has done in the store.
 #[derive(Clone, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS), ts(rename = "TxnRequest"))]
-#[non_exhaustive]
 pub struct Request {
     /// The name of the client.
     pub client: String,
@@ -70,7 +67,6 @@ pub struct Request {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub enum RequestKind {
     /// The client has learnt what is there.
     Read,
@@ -83,7 +79,6 @@ pub enum RequestKind {
 /// A place on the timeline of a key.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Place {
     /// The key as text.
     pub key: String,
@@ -97,7 +92,6 @@ pub struct Place {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub enum Spot {
     /// The point at which a snapshot meets the key.
     Snapshot,
@@ -111,7 +105,6 @@ pub enum Spot {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub enum Game {
     /// The game of transactions on one store.
     Transactions,
@@ -120,7 +113,6 @@ pub enum Game {
 /// A key that the store has, or that a client is about to write.
 #[derive(Clone, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Key {
     /// The key as text.
     pub name: String,
@@ -133,7 +125,6 @@ pub struct Key {
 /// A record of a key, or the write that a lock announces.
 #[derive(Clone, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Version {
     /// The commit timestamp of a record. A rollback and a lock have their start here.
     pub at: Ts,
@@ -149,7 +140,6 @@ pub struct Version {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub enum VersionKind {
     /// The key gets a value.
     Put,
@@ -164,7 +154,6 @@ pub enum VersionKind {
 /// A write that is prewritten, and neither committed nor rolled back.
 #[derive(Clone, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Lock {
     /// The write that a commit would record.
     #[serde(flatten)]
@@ -178,7 +167,6 @@ pub struct Lock {
 /// A client with its current or last transaction.
 #[derive(Clone, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Client {
     /// The first word of its moves.
     pub name: String,
@@ -204,7 +192,6 @@ pub struct Client {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub enum State {
     /// It has no start timestamp yet.
     Idle,

@@ -119,7 +119,7 @@ impl<S: Storage> TxnApi<S> {
                 let txn = request.start_version.into();
                 let tag = request.context.as_ref().map_or(&[][..], |c| &c.resource_group_tag);
                 Attempt::Wait(
-                    self.waits.wait_with_tag(txn, lock.start_ts, &key, tag)?,
+                    self.waits.wait(txn, lock.start_ts, &key, tag)?,
                     locked.into(),
                 )
             }

@@ -83,7 +83,7 @@ pub use pessimistic::{Locking, pessimistic_lock, reads_values};
 pub use portion::{PORTION_BYTES, PORTION_KEYS, entry_len};
 pub use prewrite::{keys_read, prewrite};
 pub(crate) use repeat::unless_repeated;
-pub use resolve::{FoundLocks, find_locks, locks_from, resolve_lock, scan_lock};
+pub use resolve::{FoundLocks, locks_from, resolve_lock, scan_lock};
 pub use rollback::{batch_rollback, cleanup, pessimistic_rollback};
 pub(crate) use rules::PrewriteRules;
 pub use scan::{scan, scan_range};

@@ -16,7 +16,6 @@ const HOLES: Holes = Holes::new(holes::unwritten!(
 
 /// A part of `tinykv` that works only if its holes are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Part {
     /// One store without replication.
     SingleStore,

@@ -61,12 +61,6 @@ pub(super) const WORTH: f64 = 0.05;
 /// A work is reported if it contains at least this share of a bug's own code.
 const CARRIES: f64 = 0.5;
 
-/// Returns all pairs of works with something in common. Pairs with the reference come first, then
-/// the others, sorted by share.
-pub fn pairs(corpus: &Corpus) -> Vec<Pair> {
-    Comparison::of_tokens(&corpus.works).pairs()
-}
-
 /// Returns the works that contain a mistake of the zoo.
 pub fn carriers(corpus: &Corpus) -> Vec<Carrier> {
     let mut found = Vec::new();
@@ -140,11 +134,6 @@ impl<'a> Comparison<'a> {
         });
         let with_solved = with_solved.collect();
         Comparison { works, own, students, with_solved }
-    }
-
-    /// Compares works that still have their tokens.
-    pub fn of_tokens(works: &'a [Work]) -> Self {
-        Self::new(works, cores::map(works, OwnCode::of), BTreeMap::new())
     }
 
     /// Returns the number of works in the class.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use grader::generate::cut::Cut;
-use grader::generate::markers;
+use grader::model::cut::Cut;
+use grader::model::markers;
 use grader::generate::packages::{cut_package, starter_sources};
 use grader::grading::report::progress::Progress;
 use grader::model::checkpoint::{Solved, name_stages};
@@ -106,7 +106,7 @@ pub struct Starter {
 
 impl Starter {
     /// Combines the starters of the tracks in a class. Also returns the files of the reference.
-    fn of(tracks: &[(&Workspace, &Course)], skips_untouched: bool) -> Result<(Self, Files)> {
+    fn of(tracks: &[(&Workspace, &Course)]) -> Result<(Self, Files)> {
         let marked = |content: &Vec<u8>| {
             String::from_utf8_lossy(content).lines().any(|line| markers::begin(line).is_some())
         };
@@ -124,8 +124,8 @@ impl Starter {
         let names: BTreeSet<String> = texts().flat_map(names).collect();
         let known = |text| tokens(text, &names).unwrap_or_default();
         let runs = texts().flat_map(|text| runs(&known(text))).collect();
-        let skipped = if skips_untouched { cut } else { BTreeSet::new() };
-        Ok((Starter { names, runs, skipped, is_cut: reference.values().any(marked) }, reference))
+        let is_cut = reference.values().any(marked);
+        Ok((Starter { names, runs, skipped: cut, is_cut }, reference))
     }
 
     /// Returns the hashes of a file's token sequences that are not in the starter.
@@ -160,29 +160,12 @@ impl Starter {
 /// The name of a submission, and the folder with its course.
 pub(super) type Member = (String, std::path::PathBuf);
 
-/// Reads the class in `class`, the `others` (each a workspace or a folder of workspaces), the
-/// reference and the zoo.
-///
-/// # Errors
-/// A folder cannot be read, or the class has no submissions.
-pub fn read(
-    workspace: &Workspace,
-    course: &Course,
-    class: &Path,
-    others: &[std::path::PathBuf],
-) -> Result<Corpus> {
-    Ok(with_options(workspace, course, class, others, &Options::default())?.corpus)
-}
-
 /// The choices of the command `similar` for reading a class.
 #[derive(Default)]
 pub(crate) struct Options<'a> {
     /// The checkpoints that are left out for the students who took them.
     pub checkpoints: &'a [String],
     pub assignment: Assignment,
-    /// True if a file that equals the starter's gets neither text nor tokens. It has no fingerprint
-    /// anyway, and most files of a work are such files.
-    pub skips_untouched: bool,
     /// True if neither all pairs nor the zoo's mistakes are wanted. A work's tokens are then dropped
     /// as soon as its own code is known.
     pub only_closest: bool,
@@ -239,15 +222,19 @@ pub(super) struct Reading {
     pub remarks: Remarks,
 }
 
-/// Works like [`read`], with these options.
-pub(super) fn with_options(
+/// Reads the class in `class`, the `others` (each a workspace or a folder of workspaces), the
+/// reference and the zoo.
+///
+/// # Errors
+/// A folder cannot be read, or the class has no submissions.
+pub(super) fn read(
     workspace: &Workspace,
     course: &Course,
     class: &Path,
     others: &[std::path::PathBuf],
     options: &Options<'_>,
 ) -> Result<Reading> {
-    let Options { checkpoints, assignment, skips_untouched, only_closest, progress } = options;
+    let Options { checkpoints, assignment, only_closest, progress } = options;
     let folders: Vec<String> = workspace.student_folders(course)?.into_values().collect();
     let (found, left_out) = members(class, &folders)?;
     progress.phase("finding the tracks", found.len());
@@ -263,7 +250,7 @@ pub(super) fn with_options(
         tracks.push((&copy, &its_course));
     }
     progress.phase("reading the starter", 0);
-    let (starter, reference) = Starter::of(&tracks, *skips_untouched)?;
+    let (starter, reference) = Starter::of(&tracks)?;
     // The track has all crates of the other course, and one more.
     let (widest, course) = tracks[tracks.len() - 1];
     let handed = Handed::of(widest, course, &starter, checkpoints)?;
@@ -472,7 +459,7 @@ fn mistakes(
 ) -> Result<Vec<Mistake>> {
     let known: BTreeSet<u64> = solution.sources.iter().flat_map(|s| runs(&s.tokens)).collect();
     let mut found = Vec::new();
-    for bug in zoo::load(workspace)?.0 {
+    for bug in bugs::load(workspace)?.0 {
         let Ok(changed) = bug.patch.apply(reference) else { continue };
         let mut own = BTreeSet::new();
         for content in changed.values() {

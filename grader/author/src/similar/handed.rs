@@ -11,7 +11,7 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
-use grader::generate::cut::Cut;
+use grader::model::cut::Cut;
 use grader::generate::packages::cut_package;
 use grader::model::course::{Course, Stage};
 use grader::model::tree::{self, Files};

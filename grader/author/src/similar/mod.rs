@@ -53,19 +53,6 @@ pub struct Similar {
     pub carriers: Vec<compare::Carrier>,
 }
 
-/// Compares the submissions of a class.
-///
-/// # Errors
-/// A folder cannot be read, or contains no submission.
-pub fn similar(
-    workspace: &Workspace,
-    course: &Course,
-    class: &Path,
-    against: &[PathBuf],
-) -> Result<Similar> {
-    Ok(with_options(workspace, course, class, against, &corpus::Options::default())?.found)
-}
-
 /// The result of the command.
 pub(crate) struct Outcome {
     pub found: Similar,
@@ -73,8 +60,11 @@ pub(crate) struct Outcome {
     pub remarks: corpus::Remarks,
 }
 
-/// Works like [`similar`], with these options.
-pub(crate) fn with_options(
+/// Compares the submissions of a class.
+///
+/// # Errors
+/// A folder cannot be read, or contains no submission.
+pub(crate) fn similar(
     workspace: &Workspace,
     course: &Course,
     class: &Path,
@@ -82,7 +72,7 @@ pub(crate) fn with_options(
     options: &corpus::Options<'_>,
 ) -> Result<Outcome> {
     let corpus::Reading { corpus, own, with_solved, remarks } =
-        corpus::with_options(workspace, course, class, against, options)?;
+        corpus::read(workspace, course, class, against, options)?;
     let comparison = compare::Comparison::new(&corpus.works, own, with_solved);
     let lists = closest::lists(&comparison);
     let mut pairs = Vec::new();

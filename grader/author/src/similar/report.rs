@@ -42,11 +42,7 @@ pub(super) const NO_ROW: &str = "no pair shares enough code to be reported";
 
 /// Renders each student's closest match as text: among classmates, among the other works, and with
 /// the reference. Each list is sorted by share, and rows with few common lines come last.
-pub fn text(found: &Similar, paint: Paint) -> String {
-    text_of_lists(&found.corpus, &lists(found), paint)
-}
-
-pub(crate) fn text_of_lists(corpus: &Corpus, lists: &[List], paint: Paint) -> String {
+pub(crate) fn text(corpus: &Corpus, lists: &[List], paint: Paint) -> String {
     let works = &corpus.works;
     let section = |list: &List| {
         let title = paint.strong(title(list));
@@ -200,20 +196,4 @@ pub fn json(found: &Similar, file: &Path) -> Result<()> {
     }))
     .unwrap_or_default();
     private_files::write(file, &(text + "\n"))
-}
-
-/// Renders the page: the lists of [`text`] with all rows, followed by common lines side by side.
-pub fn page(found: &Similar) -> String {
-    super::page::render(&found.corpus, &lists(found), &[])
-}
-
-/// Returns the closest matches, without the pairs that a program has removed from the result.
-fn lists(found: &Similar) -> Vec<List> {
-    let ends = |pair: &Pair| (pair.left.min(pair.right), pair.left.max(pair.right));
-    let pairs: BTreeSet<_> = found.pairs.iter().map(ends).collect();
-    let mut lists = closest::lists(&Comparison::of_tokens(&found.corpus.works));
-    for list in &mut lists {
-        list.rows.retain(|row| pairs.contains(&ends(&row.pair)));
-    }
-    lists
 }

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
-use grader::generate::cut::{Cut, cut_some};
+use grader::model::cut::{Cut, cut_some};
 use grader::model::markers;
 use grader::model::tree::{self, Files};
 

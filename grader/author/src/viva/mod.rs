@@ -32,7 +32,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Result, bail};
-use grader::generate::cut::{self, Function};
+use grader::model::cut::{self, Function};
 use grader::generate::submission;
 use grader::grading::cargo_build;
 use grader::grading::grade::{Options, Programs, runner, wanted};
@@ -110,22 +110,11 @@ impl Asked {
 
 /// Creates the questions. Also returns the reasons for questions that could not be created, for
 /// example because no test passes.
+/// It asks about no function that is still as one of the `checkpoints` has it.
 ///
 /// # Errors
 /// The folder is not a submission, or contains no written hole.
 pub fn viva(
-    workspace: &Workspace,
-    course: &Course,
-    folder: &Path,
-    options: &Options,
-    seed: u64,
-    progress: &Progress,
-) -> Result<(Vec<Question>, Vec<String>)> {
-    with_checkpoints(workspace, course, folder, options, seed, &[], progress)
-}
-
-/// Works like [`viva`], but asks about no function that is still as one of these checkpoints has it.
-pub(crate) fn with_checkpoints(
     workspace: &Workspace,
     course: &Course,
     folder: &Path,
@@ -222,24 +211,11 @@ impl<'a> Written<'a> {
 }
 
 /// Returns the sheet about the holes of `stages` in these sources, as plain text without a title.
+/// It asks about no hole that came solved.
 ///
 /// # Errors
 /// The workspace is not a reference.
 pub fn sheet(
-    course: (&Workspace, &Course, &[&Stage]),
-    sources: &Files,
-    programs: (Build<'_>, &Runner),
-    seed: u64,
-    progress: &Progress,
-) -> Result<String> {
-    sheet_without(course, (sources, &Solved::default()), programs, seed, progress)
-}
-
-/// Works like [`sheet`], but asks about no hole that came solved.
-///
-/// # Errors
-/// The workspace is not a reference.
-pub fn sheet_without(
     (workspace, course, stages): (&Workspace, &Course, &[&Stage]),
     (sources, given): (&Files, &Solved),
     (build, runner): (Build<'_>, &Runner),

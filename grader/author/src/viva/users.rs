@@ -11,7 +11,7 @@ use crate::zoo;
 /// Asks about a mistake that is not `asked` yet, and records it there.
 pub(super) fn ask(exam: &Exam<'_>, asked: &mut Asked) -> Result<Question> {
     let mut fitting = Vec::new();
-    for bug in zoo::load(exam.workspace)?.0.into_iter().filter(|bug| !asked.bugs.contains(&bug.id))
+    for bug in bugs::load(exam.workspace)?.0.into_iter().filter(|bug| !asked.bugs.contains(&bug.id))
     {
         for own in exam.own.iter().filter(|own| own.stage.id == bug.stage) {
             let Ok(text) = exam.workspace.read(&own.hole.file) else { continue };
@@ -48,7 +48,7 @@ pub(super) fn ask(exam: &Exam<'_>, asked: &mut Asked) -> Result<Question> {
 }
 
 /// Returns the lines of the reference that a bug removes and adds, with one line around each change.
-fn changed_lines(exam: &Exam<'_>, bug: &zoo::Bug) -> Result<Vec<String>> {
+fn changed_lines(exam: &Exam<'_>, bug: &bugs::Bug) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     let read = |path: &str| Ok((path.to_owned(), exam.workspace.read(path)?.into()));
     let before: Files = bug.patch.paths().map(read).collect::<Result<_>>()?;

@@ -30,9 +30,8 @@ pub(crate) mod right;
 mod table;
 
 pub(crate) use first::FirstFailures;
-pub use grader::generate::bugs::{
+use grader::generate::bugs::{
     Bug, Diff, Edit, FOLDER, Patch, Wrong, check, load, parse, parse_stage, select,
 };
 pub use hunt::{Finding, HuntResult, hunt};
-pub(crate) use table::json_with_solutions;
-pub use table::{json, list, matrix, render};
+pub(crate) use table::{json, list, matrix, render};

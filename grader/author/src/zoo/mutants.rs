@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail};
-use grader::generate::markers;
+use grader::model::markers;
 use grader::model::course::{Course, Stage};
 use grader::model::tree::Files;
 use grader::model::workspace::Workspace;
@@ -21,7 +21,7 @@ use serde::Deserialize;
 
 use super::{Bug, Finding, HuntResult, Patch};
 
-pub use grader::generate::bugs::REASONS;
+use grader::generate::bugs::REASONS;
 
 /// An entry in the output of `cargo mutants --list --json --diff`.
 #[derive(Debug, Deserialize)]

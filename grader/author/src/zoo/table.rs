@@ -117,16 +117,11 @@ struct Whole<'a> {
     right_solutions: &'a Trial,
 }
 
-/// Writes the findings to a file as JSON.
+/// Writes the findings, and the results of the right solutions, to a file as JSON.
 ///
 /// # Errors
 /// The file cannot be written.
-pub fn json(findings: &[Finding], file: &Path) -> Result<()> {
-    json_with_solutions(findings, &Trial::default(), file)
-}
-
-/// Like [`json`], with the results of the right solutions.
-pub(crate) fn json_with_solutions(findings: &[Finding], trial: &Trial, file: &Path) -> Result<()> {
+pub(crate) fn json(findings: &[Finding], trial: &Trial, file: &Path) -> Result<()> {
     let caught = findings.iter().filter(|f| matches!(f.result, HuntResult::Caught { .. })).count();
     let whole = Whole { format: 1, caught, findings, right_solutions: trial };
     let text = serde_json::to_string_pretty(&whole).unwrap_or_default() + "\n";

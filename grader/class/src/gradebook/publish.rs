@@ -291,7 +291,7 @@ impl Plan<'_> {
             }),
             cells: finals.iter().map(|result| (result.public.points, result.cell)).collect(),
         });
-        report::write_for(out, &scores, &public, column.as_ref())?;
+        report::write(out, &scores, &public, column.as_ref())?;
         let uploads = self.book.entries.iter().map(|entry| entry.upload.as_str());
         let download = Download::of(self.roster.as_ref(), uploads);
         record::write(&out.join("feedback.zip"), report::feedback::archive(&pages, download)?)?;

@@ -24,15 +24,11 @@ use anyhow::Result;
 use crate::record::{self, Score, load_times, score_file};
 
 /// Writes all reports for these records to a report folder.
+/// The files that students get are made from `public`.
 ///
 /// # Errors
 /// A file cannot be written.
-pub fn write(out: &Path, scores: &[Score]) -> Result<()> {
-    write_for(out, scores, scores, None)
-}
-
-/// Works like [`write()`], but makes the files that students get from `public`.
-pub(crate) fn write_for(
+pub(crate) fn write(
     out: &Path,
     scores: &[Score],
     public: &[Score],
@@ -53,6 +49,6 @@ pub(crate) fn write_for(
     record::write(&out.join("rules.csv"), marked(table::rules(scores)?))?;
     record::write(&out.join("class.json"), record::json(&overview::Overview::of(scores)))?;
     record::write(&out.join("junit.xml"), junit::render(scores)?)?;
-    record::write(&out.join("index.html"), page::class_with(scores, column))?;
+    record::write(&out.join("index.html"), page::class(scores, column))?;
     record::write(&out.join("times.csv"), marked(table::times(&load_times(out, scores))?))
 }

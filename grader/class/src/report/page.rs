@@ -188,21 +188,17 @@ fn conditions(conditions: &Conditions) -> String {
     )
 }
 
-/// Renders the page of the class: what needs review, the students with the distribution of their
-/// points, the results of each stage, and the hardest rules.
-pub fn class(scores: &[Score]) -> String {
-    class_with(scores, None)
-}
-
 /// The gradebook's column, if it has a scale of its own.
-pub(crate) struct Column {
+pub struct Column {
     pub most: f64,
     /// For each score: the course's points without those for other work, and the number to upload.
     pub cells: Vec<(f64, Option<f64>)>,
 }
 
-/// Works like [`class`], and shows the numbers that will be uploaded.
-pub(crate) fn class_with(scores: &[Score], column: Option<&Column>) -> String {
+/// Renders the page of the class: what needs review, the students with the distribution of their
+/// points, the results of each stage, and the hardest rules.
+/// With a `column`, it shows the numbers that will be uploaded.
+pub fn class(scores: &[Score], column: Option<&Column>) -> String {
     let graded = scores.iter().filter(|score| score.result == GradingResult::Graded);
     let (points, most) = match column {
         Some(column) => (column.cells.iter().filter_map(|cell| cell.1).collect(), column.most),

@@ -42,7 +42,7 @@ impl Grading<'_> {
         let build = |stage: &Stage, files: &Files| self.build_for_questions(stage, files);
         let course = (&self.workshop.workspace, &self.workshop.course, &self.stages[..]);
         let seed = seeds::draw(draw.as_bytes(), 1)[0];
-        let sheet = viva::sheet_without(
+        let sheet = viva::sheet(
             course,
             (files, solved),
             (&build, &self.runner),

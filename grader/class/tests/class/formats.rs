@@ -139,7 +139,7 @@ fn tables_are_read_back_cell_by_cell_and_hold_no_formula() {
 #[test]
 fn pages_escape_untrusted_text() {
     let class = class();
-    let pages = class.iter().map(page::submission).chain([page::class(&class)]);
+    let pages = class.iter().map(page::submission).chain([page::class(&class, None)]);
     for page in pages {
         assert!(!page.contains("<script") && !page.contains("<b>\"=cmd"), "{page}");
         assert!(!page.contains('\u{1b}') && !page.contains('\u{202e}') && !page.contains('\0'));
@@ -186,7 +186,7 @@ fn the_class_page_begins_with_reviews_and_draws_the_points() {
     (class[3].points, class[4].points) = (20.0, 18.0);
     let why = "missing: nothing was handed in under this name".into();
     class[5].result = GradingResult::Refused { why };
-    let page = page::class(&class);
+    let page = page::class(&class, None);
     let parts = [
         "4 graded, 1 missing, 1 refused",
         "These need review",

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use class::record::Score;
-use grader::generate::cut;
+use grader::model::cut;
 use grader::model::build_folders::BuildFolders;
 use grader::model::markers;
 use grader::model::tree::{self, Files};
@@ -110,7 +110,7 @@ impl Class {
 
     /// Reads a student's record.
     pub fn score(&self, id: &str) -> Score {
-        let path = class::run::score_file(&self.path("out"), id);
+        let path = class::record::score_file(&self.path("out"), id);
         let text = fs::read(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
         serde_json::from_slice(&text).unwrap()
     }

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 /// The commands, in the order in which a student meets them.
 const COMMANDS: [&str; 11] = [
-    "build -p grader --bin grade --no-default-features",
+    "build -p grader --bin grade",
     "build -p author",
     "build --no-default-features --test main -p warmup -p standalone",
     "build --no-default-features --test main -p raftcore",

@@ -69,7 +69,7 @@ async fn the_scheduler_of_another_cluster_is_not_believed() {
         }
     });
     assert!(is_foreign.await);
-    #[expect(clippy::disallowed_methods, reason = "stores of older releases do not check")]
+    #[expect(clippy::disallowed_methods, reason = "a careless caller does not check")]
     let unchecked = theirs.client().get_gc_safe_point(ask).await.unwrap();
     assert_eq!(unchecked.get_ref().safe_point, 0);
 }

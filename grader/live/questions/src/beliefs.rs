@@ -19,7 +19,6 @@ pub(crate) type Belief = &'static str;
 /// The answer of a wrong solver to one part. It may happen to be right.
 #[derive(Debug, PartialEq, Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Guess {
     /// The solver's false rule.
     pub belief: &'static str,

@@ -10,7 +10,6 @@ use crate::figure::Figure;
 /// give anything away.
 #[derive(Debug, PartialEq, Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Question {
     pub title: &'static str,
     pub text: String,
@@ -23,7 +22,6 @@ pub struct Question {
 /// One thing to answer.
 #[derive(Debug, PartialEq, Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Part {
     pub ask: String,
     /// Empty if the answer is written: one number, or several.

@@ -48,7 +48,6 @@ pub trait Scene {
 
 /// The effects of a move. A line that only sets up or checks the game has none.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Turn {
     /// The message or the answer in the compact notation, or empty.
     pub notation: String,
@@ -65,7 +64,6 @@ pub struct Turn {
 /// A move on a button.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Offer {
     /// The line of the script.
     pub text: String,

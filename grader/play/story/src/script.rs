@@ -41,7 +41,6 @@ pub enum Kind {
 /// The structure of a script.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Outline {
     pub kind: Kind,
     /// If true, the book must ask its second module to play the script.
@@ -53,7 +52,6 @@ pub struct Outline {
 /// The lines of one turn.
 #[derive(Debug, Default, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Passage {
     /// The lines as they were written. Each ends with `\n`, so a move can be appended.
     pub text: String,

@@ -28,7 +28,6 @@ pub const TOURS: [&str; 3] = ["raft", "regions", "transactions"];
 /// A tour, in the form that the page gets.
 #[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Tour {
     /// One of [`TOURS`].
     pub name: String,
@@ -41,7 +40,6 @@ pub struct Tour {
 /// One picture of a tour, with its text.
 #[derive(Debug, Clone, Default, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct TourStep {
     /// The text. Its new word, if it has one, stands between two stars.
     pub say: String,

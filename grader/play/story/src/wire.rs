@@ -17,7 +17,6 @@ use crate::{Kind, meaning};
 /// Asks what the lines of a script are, and which game it needs.
 #[derive(Debug, Deserialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct OutlineQuestion {
     /// The text of the script.
     pub outline: String,
@@ -26,7 +25,6 @@ pub struct OutlineQuestion {
 /// Asks the reference to play a script.
 #[derive(Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct PlayQuestion {
     #[cfg_attr(feature = "typescript", ts(type = "Partial<Request>"))]
     pub request: Request,
@@ -41,7 +39,6 @@ pub struct PlayQuestion {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Puzzle {
     pub name: String,
     /// The mistake of the zoo that removes the rule.
@@ -70,7 +67,6 @@ pub struct Puzzle {
 /// The result of a script. In JSON, it also has the fields of `Played`.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Answer {
     #[serde(flatten)]
     #[cfg_attr(feature = "typescript", ts(skip))]
@@ -90,7 +86,6 @@ pub struct Answer {
 /// The result of a puzzle.
 #[derive(Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Verdict {
     pub won: bool,
     /// 1 for the goal, 2 if a client is wronged, and otherwise 0.
@@ -102,7 +97,6 @@ pub struct Verdict {
 /// The first move of a winning script that goes differently with the rule.
 #[derive(Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
-#[non_exhaustive]
 pub struct Fork {
     pub line: usize,
     /// The effects of that move and of the later ones, with the rule. They end at a move that is

@@ -64,8 +64,3 @@ pub fn check(history: &History, budget: u64) -> Result<(), Violation> {
         }
     }
 }
-
-/// Like [`check`], but returns an [`Outcome`], for suites.
-pub fn expect_snapshot_isolation(history: &History) -> Outcome {
-    check(history, BUDGET).map_err(|violation| violation.failure)
-}

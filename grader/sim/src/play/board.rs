@@ -7,7 +7,6 @@ const MAX_ROWS: usize = 60;
 
 /// The state, and the moves that are possible in it.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Board {
     pub panels: Vec<Panel>,
     /// The moves that belong to no row.
@@ -21,7 +20,6 @@ pub struct Board {
 
 /// A list with a title, such as the nodes or a column family.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Panel {
     pub title: String,
     pub rows: Vec<Row>,
@@ -29,7 +27,6 @@ pub struct Panel {
 
 /// A node, a message, a client or a row of the storage.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Row {
     pub text: String,
     /// The name of a colour in the viewer's palette, such as `leader` or `vote`, or empty.
@@ -42,7 +39,6 @@ pub struct Row {
 
 /// An entry of a log.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Cell {
     pub index: u64,
     /// The term, or 0 if a snapshot has replaced the entry.

@@ -53,7 +53,6 @@ impl Watch for () {}
 /// The question to a game.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Request {
     /// The text of the script.
     pub script: String,
@@ -79,7 +78,6 @@ impl Request {
 
 /// The result of a script.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Played {
     /// The moves that were made, including one that has failed.
     pub steps: Vec<Step>,
@@ -99,7 +97,6 @@ pub struct Played {
 
 /// One move of a script.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Step {
     /// The line, from 1.
     pub line: usize,
@@ -113,7 +110,6 @@ pub struct Step {
 
 /// The reason why a script has stopped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Stop {
     pub cause: Cause,
     /// The line of the move, or 0 if no move has begun.
@@ -130,7 +126,6 @@ pub struct Stop {
 /// The kinds of [`Stop`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Cause {
     /// The line is not a move, or the move is not possible now.
     Wrong,

@@ -2,7 +2,6 @@
 
 /// The reason why a move is not possible. Only reasons that have a remedy are listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Refusal {
     /// The words are not a move of this game.
     NotAMove,

@@ -17,14 +17,12 @@ const MAX_WORD: usize = 32;
 
 /// The moves of a script.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Script {
     pub steps: Vec<Step>,
 }
 
 /// A line of a script, which may be blank or only a comment.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Line {
     /// The line's number, from 1.
     pub number: usize,

@@ -16,7 +16,6 @@ use crate::trace::Event as Traced;
 
 /// A change to one file of a store that is down.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Damage {
     /// The file is removed.
     Missing,

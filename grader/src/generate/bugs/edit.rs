@@ -10,7 +10,7 @@ use proc_macro2::{Delimiter, Span, TokenStream, TokenTree};
 use serde::Deserialize;
 
 use super::Wrong;
-use crate::generate::cut;
+use crate::model::cut;
 use crate::model::suggest::did_you_mean;
 use crate::model::tree::Files;
 

@@ -233,7 +233,7 @@ impl Context<'_> {
         let is_spread =
             test.outcome.status == Status::Undecided && !last_call::is_known(&test.outcome);
         let last = Some(test.after.as_str()).filter(|_| !test.is_storm() && !is_spread);
-        self.holes.guess_after(self.course, &test.name, test.outcome.broken_contract(), last)
+        self.holes.guess(self.course, &test.name, test.outcome.broken_contract(), last)
     }
 
     /// The rows that link to a test's rule, and to the step of the `likely` hole. Without a guess,

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail};
 
 use super::{Answer, FILE, Sealed};
 use crate::generate::bugs::{self, Bug};
-use crate::generate::markers;
+use crate::model::markers;
 use crate::grading::cargo_build;
 use crate::grading::grade::{Options, Programs, runner, seeds, wanted};
 use crate::grading::report::explain::wrap;

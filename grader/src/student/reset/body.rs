@@ -6,7 +6,7 @@
 //! that makes the file parse is used, because it removes the least text. If there is none, the file
 //! has another error, and the body ends at the brace that is aligned with the signature.
 
-use crate::generate::cut;
+use crate::model::cut;
 use crate::model::base::CutBody;
 
 /// The number of possible ends to try. Each attempt parses the whole file.
@@ -14,7 +14,6 @@ const MAX_ENDS: usize = 64;
 
 /// A file in which one function has its original body again.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Restored {
     /// The new text of the file.
     pub text: String,

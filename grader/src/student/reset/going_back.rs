@@ -7,7 +7,7 @@
 use anyhow::{Result, bail};
 
 use super::Restored;
-use crate::generate::cut::{self, Cut};
+use crate::model::cut::{self, Cut};
 use crate::model::base::Base;
 use crate::model::checkpoint::{Solved, name_stages};
 use crate::model::course::{Course, Hole, Stage};

@@ -15,7 +15,7 @@ use std::fs;
 
 use anyhow::{Context, Result, bail};
 
-use crate::generate::cut;
+use crate::model::cut;
 use crate::model::base::{Base, CutBody};
 use crate::model::checkpoint::{Solved, name_stages};
 use crate::model::course::{Course, Hole, Stage};

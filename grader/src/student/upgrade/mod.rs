@@ -30,8 +30,7 @@ mod settle;
 pub(crate) use adopt::adopt;
 pub(crate) use apply::replaced;
 pub use apply::{apply, finish, prepare};
-pub(crate) use plan::{Choices, plan_with};
-pub use plan::{Conflict, Plan, plan};
+pub use plan::{Choices, Conflict, Plan, plan};
 pub(crate) use settle::settle;
 
 use crate::student::list::count;

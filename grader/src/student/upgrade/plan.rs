@@ -7,7 +7,7 @@ use std::{fmt, fs};
 use anyhow::{Context, Result, bail, ensure};
 
 use super::checkpoint::{self, Taken};
-use crate::generate::cut::{self, Cut};
+use crate::model::cut::{self, Cut};
 use crate::model::base::{BASE, Base};
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
@@ -58,7 +58,7 @@ impl fmt::Display for Conflict {
 
 /// The steps of an upgrade that a student must ask for, because they set written code aside.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Choices {
+pub struct Choices {
     /// Take the solutions of the newer starter.
     pub checkpoint: bool,
     /// Take them only for the crates that do not pass.
@@ -68,15 +68,11 @@ pub(crate) struct Choices {
 }
 
 /// Compares the old starter, this workspace, and the newer starter in `folder`.
+/// Also returns notes for the student.
 ///
 /// # Errors
 /// One of them cannot be read, or the newer one is not a starter.
-pub fn plan(workspace: &Workspace, folder: &Path) -> Result<Plan> {
-    plan_with(workspace, folder, Choices::default()).map(|(plan, _)| plan)
-}
-
-/// Works like [`plan`], and also returns notes for the student.
-pub(crate) fn plan_with(
+pub fn plan(
     workspace: &Workspace,
     folder: &Path,
     choices: Choices,

@@ -12,7 +12,6 @@ use anyhow::{Context, Result};
 use crate::model::base::{BASE, Base};
 use crate::model::course::Course;
 use crate::model::holes::calls;
-use crate::model::language::{CHINESE_README, README_COPY};
 use crate::model::releases::{self, Moves};
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
@@ -20,7 +19,7 @@ use crate::model::workspace::Workspace;
 /// The file that says that this step is done. Each upgrade has its own.
 const DONE: &str = "settled";
 
-/// The same for [`add_unknown_files`]. A grader of 0.1.16 writes `DONE` without adding them.
+/// The same for [`add_unknown_files`].
 const ADDED: &str = "added";
 
 /// Adds the files of a starter that an older grader's upgrade leaves out, because it does not know
@@ -32,9 +31,6 @@ fn add_unknown_files(workspace: &Workspace) -> Result<()> {
         return Ok(());
     }
     let mut files = crate::generate::editor_files();
-    if let Ok(readme) = fs::read(workspace.root.join(README_COPY)) {
-        files.insert(CHINESE_README.to_owned(), readme);
-    }
     files.retain(|path, _| !workspace.root.join(path).exists());
     tree::write(&workspace.root, &workspace.keep_line_ends(files))?;
     fs::write(added, "").context("cannot record the end of the upgrade")

@@ -13,7 +13,7 @@ use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use author::handout::{Scope, starter};
-use grader::generate::cut;
+use grader::model::cut;
 use grader::model::build_folders::BuildFolders;
 use grader::model::tree::{self, Files};
 

@@ -26,7 +26,7 @@ pub fn fresh(name: &str, change: impl Fn(&Course)) -> (Course, String) {
 /// Starts an upgrade, and stops before the first file changes.
 pub fn interrupt(old: &Course, newer: &str) {
     let workspace = Workspace::find(&old.root).unwrap();
-    upgrade::prepare(&workspace, &upgrade::plan(&workspace, newer.as_ref()).unwrap()).unwrap();
+    upgrade::prepare(&workspace, &upgrade::plan(&workspace, newer.as_ref(), upgrade::Choices::default()).unwrap().0).unwrap();
 }
 
 #[test]

@@ -6,7 +6,6 @@ use crate::server::net::OWN_AGENT;
 
 /// The sender of a request. A user agent names only the client's gRPC library.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Sender {
     /// The crate `tikv-client` 0.4.0: tonic 0.10, which accepts gzip from stores.
     Rust,

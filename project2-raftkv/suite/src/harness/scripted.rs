@@ -47,7 +47,6 @@ impl Protocol for Handoff {
 
 /// An input from the judge.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Input {
     /// An input for the peer.
     Peer(ToPeer),
@@ -59,7 +58,6 @@ pub enum Input {
 
 /// Work on the two files of the first region, which has applied three writes.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Job {
     /// `peer_storage::open`, after a crash that has left a newer copy of the raft state.
     Open,
@@ -88,7 +86,6 @@ pub enum Job {
 
 /// An input for the peer.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum ToPeer {
     /// `Peer::check`
     Check(Header),
@@ -134,7 +131,6 @@ pub enum ToPeer {
 
 /// An input for the store.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum ToStore {
     /// `Store::message`, with this encoded `RaftMessage`.
     Message(ByteBuf),
@@ -158,7 +154,6 @@ pub enum ToStore {
 
 /// The results of one input. Fields that do not apply to the input are empty.
 #[derive(Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Report {
     /// The answers to requests: a refusal, or `None` for a success.
     pub answers: Vec<Option<Refused>>,

@@ -1,7 +1,6 @@
 //! One job on the files of a region, with a disk that fails at a chosen call.
 
 use std::io;
-use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -207,7 +206,7 @@ fn installation<'a>(
 }
 
 fn build_while_applying(kv: &Engine, report: &mut Report) -> Result<()> {
-    let (other, applied) = (AssertUnwindSafe(kv.clone()), AtomicU64::new(APPLIED));
+    let (other, applied) = (kv.clone(), AtomicU64::new(APPLIED));
     let busy = kv.before_each_step(move |_| {
         let mut batch = WriteBatch::new();
         apply(&mut batch, applied.fetch_add(1, Relaxed) + 1);

@@ -286,7 +286,6 @@ impl Driver {
 }
 
 /// Returns TiKV's name for the kind of a request, and the request's region.
-#[expect(clippy::match_wildcard_for_single_variants, reason = "see `former.rs`")]
 fn about(request: &Request) -> (&'static str, u64) {
     match request {
         Request::Write(command, _) => {
@@ -294,7 +293,6 @@ fn about(request: &Request) -> (&'static str, u64) {
             (kind, command.header.as_ref().map_or(0, |header| header.region_id))
         }
         Request::Read(header, _) => ("read_index", header.region_id),
-        _ => ("meet", 0),
     }
 }
 

@@ -133,10 +133,13 @@ impl Stores {
     /// cluster has the same ids, and knows the original's addresses until all its stores have
     /// started.
     async fn check_address(&self, store: u64, metadata: &MetadataMap) -> Result<(), Status> {
-        // Older releases send no address, and a store that asks about its stamp has not announced
-        // one.
-        let claimed = metadata.get(ADDRESS_METADATA_KEY).filter(|_| !metadata.contains_key(STAMP));
-        let Some(claimed) = claimed else { return Ok(()) };
+        // A store that asks about its stamp has not announced an address yet.
+        if metadata.contains_key(STAMP) {
+            return Ok(());
+        }
+        let Some(claimed) = metadata.get(ADDRESS_METADATA_KEY) else {
+            return Err(Status::unauthenticated("a store must send its address"));
+        };
         let is_known = self.record().stores.get(&store).is_some_and(|it| *claimed == it.address);
         if is_known || *claimed == self.address_of(store).await? {
             return Ok(());

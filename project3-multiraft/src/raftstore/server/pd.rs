@@ -39,7 +39,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The reason why a call to the scheduler has no usable answer.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PdError {
     /// The call has failed. It may have taken effect.
     #[error("{}", with_causes(.0))]

@@ -90,8 +90,7 @@ async fn converse(
             order = orders.message() => {
                 let order = order?.ok_or_else(ended)?;
                 let region = order.region_id;
-                // Schedulers of older releases send orders without a header.
-                match if order.header.is_some() { pd.check(order) } else { Ok(order) } {
+                match pd.check(order) {
                     Ok(order) => inputs.put(Input::Word(Order::Operator(Box::new(order)))).await,
                     Err(why) => tracing::debug!(region, %why, "a report was refused"),
                 }

@@ -18,7 +18,6 @@ use crate::process::AnyError;
 /// The error of a store whose files are damaged or incomplete. Its text has the next step.
 #[derive(Debug, thiserror::Error)]
 #[error("{text}")]
-#[non_exhaustive]
 pub struct CorruptStore {
     /// The damage that was found, without advice.
     pub damage: String,
@@ -34,7 +33,6 @@ pub struct CorruptStore {
      and another `addr`, and run {}",
     removal(&store_id.to_string())
 )]
-#[non_exhaustive]
 pub struct OlderCopy {
     store_id: u64,
     finding: String,

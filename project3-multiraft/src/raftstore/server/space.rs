@@ -200,7 +200,7 @@ impl Space {
         if level != std::mem::replace(&mut self.room, room).shortage {
             let why = level.map(|level| self.refusal(level));
             tracing::warn!("{}", why.as_deref().unwrap_or("the disk has enough space again"));
-            self.storage.set_level(level.zip(why));
+            self.storage.set_shortage(level.zip(why));
         }
     }
 

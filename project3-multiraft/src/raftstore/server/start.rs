@@ -175,8 +175,7 @@ impl StoreServer {
         let (inputs, incoming) = Inputs::new();
         let storage = RaftStorage::new(inputs.clone()).in_cluster(pd.cluster());
         let storage = Arc::new(storage.on_store(id));
-        let reserve = settings.reserve_bytes;
-        let space = Space::new(id, kv.clone(), spare, storage.clone(), reserve);
+        let space = Space::new(id, kv.clone(), spare, storage.clone(), settings.reserve_bytes);
         let (done, dones) = mpsc::unbounded_channel();
         let (counts, counted) = watch::channel(Counts {
             shortage: space.room.shortage,

@@ -18,7 +18,7 @@ pub type UnixSeconds = u64;
 impl Cluster {
     /// Returns the safe point.
     pub fn get_gc_safe_point(&self, request: &GetGcSafePointRequest) -> GetGcSafePointResponse {
-        // Stores of older releases would use the safe point of a refusal, too.
+        // A caller that overlooks the refusal must not collect anything.
         let checked = self.check(request.header.as_ref());
         let safe_point = if checked.is_ok() { self.gc_safe_point } else { 0 };
         GetGcSafePointResponse { header: self.header(checked.err()), safe_point }

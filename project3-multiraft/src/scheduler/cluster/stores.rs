@@ -160,7 +160,7 @@ impl Cluster {
             && !labels.any(|label| label.key == crate::raftstore::raw_splits::RAW_ONLY)
         {
             let text =
-                format!("store {id} cannot split raw keys anywhere: use release 0.1.12 or later");
+                format!("store {id} cannot split raw keys anywhere, which this cluster needs");
             return PutStoreResponse {
                 header: self.header(Some(refusal(ErrorType::InvalidValue, text))),
             };

@@ -297,8 +297,7 @@ impl Pd for Service {
     }
 
     async fn put_store(&self, request: Request<PutStoreRequest>) -> Answered<PutStoreResponse> {
-        // Stores of older releases do not name their previous stamp.
-        let previous = number(request.metadata(), STAMP).map_or(i64::MAX, u64::cast_signed);
+        let previous = number(request.metadata(), STAMP).unwrap_or(0).cast_signed();
         let request = request.into_inner();
         self.inform(|c, times| c.put_store_after(previous, request, times.uptime)).await
     }

@@ -44,7 +44,6 @@ pub(super) const MAX_FOLDER_NUMBER: usize = 255;
 /// A store of the cluster that cannot run, because its folder is lost or corrupt.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("store {id} stays down, because its folder {} {cause}", folder.display())]
-#[non_exhaustive]
 pub struct LostStore {
     /// The id that `ctl remove-store` needs.
     pub id: u64,

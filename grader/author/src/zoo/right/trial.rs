@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use anyhow::{Context, Result, anyhow};
-use grader::generate::cut;
+use grader::model::cut;
 use grader::grading::grade::Options;
 use grader::grading::report::progress::Progress;
 use grader::grading::verdict::Status;

@@ -3,8 +3,8 @@
 
 use std::fs;
 
-use grader::generate::cut::{Cut, cut_some};
-use grader::generate::markers;
+use grader::model::cut::{Cut, cut_some};
+use grader::model::markers;
 use grader::model::track;
 
 use super::has;

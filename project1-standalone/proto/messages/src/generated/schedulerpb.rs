@@ -26,7 +26,7 @@ pub struct Envelope {
     /// The sender knows that the group's bound on timestamps is not from an older copy.
     #[prost(bool, tag = "4")]
     pub is_current: bool,
-    /// The sender's own settings. Absent in older releases.
+    /// The sender's own settings.
     #[prost(message, optional, tag = "8")]
     pub retention: ::core::option::Option<Retention>,
     #[prost(oneof = "envelope::Content", tags = "5, 6, 7")]

@@ -32,7 +32,6 @@ impl Protocol for Seams {
 
 /// An option that [`Config`] lacks.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Setting {
     /// A `campaign_gate` that is closed for every entry.
     ClosedGate,
@@ -51,7 +50,6 @@ pub enum Setting {
 
 /// An input from the judge.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Input {
     /// Starts the node.
     Start(Config, Durable, Vec<Setting>),
@@ -89,7 +87,6 @@ pub enum Input {
 
 /// The answer to an input.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Effect {
     /// The answer to a call.
     Node(node::Effect),

@@ -9,7 +9,6 @@ use crate::harness::world::disk::Image;
 
 /// The node between two calls.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct State {
     pub status: Status,
     /// The log as the node reports it.
@@ -28,7 +27,6 @@ pub struct State {
 
 /// The input of a call.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub enum Event {
     /// A message arrives. If a peer answers with it, `asked_in` is the call that sent the request.
     Message {
@@ -67,7 +65,6 @@ pub enum Event {
 
 /// A read that the node has answered.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Released {
     /// The node that gets the answer.
     pub to: u64,
@@ -77,7 +74,6 @@ pub struct Released {
 
 /// A Ready, and the hard states on the disk when it was taken.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Ready {
     pub taken: Taken,
     pub written: HardState,
@@ -86,7 +82,6 @@ pub struct Ready {
 
 /// An input, with the Readys that were taken right after it.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Call {
     pub before: State,
     pub event: Event,
@@ -103,7 +98,6 @@ pub struct Call {
 
 /// The calls of a case so far. A check judges the last one.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct History {
     pub config: Config,
     pub calls: Vec<Call>,

@@ -28,7 +28,6 @@ pub type Check = sim::contract::Check<History>;
 /// Something that happens to the node. Its Readys are then taken, but their writes are not durable
 /// before a `Sync`.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub enum Step {
     Arrives(Box<Message>),
     /// A message arrives, and no Ready is taken. So its entries are not in the storage yet.
@@ -81,7 +80,6 @@ impl Step {
 
 /// A start of the node n1, and the steps that follow.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Case {
     pub setup: Setup,
     /// The state whose log all peers have at the start.

@@ -7,7 +7,6 @@ use super::moves::{Action, Move, Setting, Stage};
 use crate::harness::protocol::Role;
 
 /// The reason why a move is not possible now.
-#[non_exhaustive]
 pub struct Obstacle {
     /// The kind by which a game chooses a remedy.
     pub refusal: Option<Refusal>,

@@ -84,12 +84,6 @@ impl<'l> Net<'l> {
         self.node(id)?.status()
     }
 
-    /// Drops all messages from `from` to `to` from now on.
-    pub fn cut_one_way(&mut self, from: u64, to: u64) {
-        self.cut.insert((from, to));
-        self.lab.tell(|told, now| told.cuts(now, &self.cut));
-    }
-
     /// Drops all messages between these two nodes from now on.
     pub fn cut(&mut self, a: u64, b: u64) {
         self.cut.extend([(a, b), (b, a)]);

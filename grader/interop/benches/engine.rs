@@ -1,8 +1,0 @@
-//! Runs the part `engine` of the bench `rivals`.
-
-mod common;
-mod tables;
-
-fn main() {
-    tables::run("engine");
-}
