@@ -114,13 +114,7 @@ impl Install {
     /// entries up to the snapshot. Also removes the staged parts.
     fn finish(&self, batch: &mut WriteBatch, region: &Region) -> Result<()> {
         let (metadata, _) = label(&self.snapshot).ok_or_else(unlabelled)?;
-        let (index, term) = (metadata.index, metadata.term);
-        let apply_state = RaftApplyState {
-            applied_index: index,
-            truncated_state: Some(RaftTruncatedState { index, term }),
-            commit_index: index,
-            commit_term: term,
-        };
+        let apply_state = apply_state_after(&metadata);
         let id = self.region_id;
         batch.delete_range(CF_DEFAULT, keys::snapshot_parts(id));
         batch.delete(CF_DEFAULT, keys::snapshot_install_key(id));
@@ -129,6 +123,17 @@ impl Install {
         batch.put(CF_DEFAULT, keys::snapshot_raft_state_key(id), raft_state);
         put_region(batch, region, PeerState::Normal);
         Ok(())
+    }
+}
+
+/// Returns the apply state of a peer that has just installed the snapshot with this metadata.
+pub(crate) fn apply_state_after(metadata: &proto::eraftpb::SnapshotMetadata) -> RaftApplyState {
+    let (index, term) = (metadata.index, metadata.term);
+    RaftApplyState {
+        applied_index: index,
+        truncated_state: Some(RaftTruncatedState { index, term }),
+        commit_index: index,
+        commit_term: term,
     }
 }
 

@@ -1,35 +1,28 @@
 //! The store's part in sending and receiving snapshots.
 
-use std::collections::BTreeMap;
 use std::mem;
 
 use bytes::Bytes;
 use proto::eraftpb::MessageType;
-use proto::raft_serverpb::{PeerState, RaftApplyState, RaftMessage, RaftTruncatedState};
-use standalone::engine::CF_DEFAULT;
+use proto::raft_serverpb::{PeerState, RaftMessage};
 
 use super::{Effect, JobDone, RegionJob, SnapStream, Store};
 use crate::log_store::LogBatch;
 use crate::node::RaftNode as _;
 use crate::peer::Restore;
-use crate::snapshot::{Incoming, Install, Received, label, suits};
-use crate::{Result, keys};
+use crate::snapshot::{Install, Received, Receiver, SendTimers, apply_state_after, label, suits};
+use crate::Result;
 
 /// The snapshots in transit.
 #[derive(Default)]
 pub(super) struct Transfers {
-    incoming: Option<Incoming>,
-    /// The number of staged bytes of a snapshot that consensus has accepted.
-    staged_bytes: u64,
+    receiver: Receiver,
     /// The current installation, and the changes of the log that follow it. It may still wait until
     /// the last parts are committed.
     restoring: Option<(Install, LogBatch)>,
     /// True if the installation waits.
     restore_waits: bool,
-    /// For each receiver that has not reported yet, the ticks since its snapshot made progress.
-    stalled_ticks_by_receiver: BTreeMap<u64, u64>,
-    /// The number of ticks since the built snapshot was last used.
-    unused_ticks: u64,
+    timers: SendTimers,
 }
 
 impl Store {
@@ -59,41 +52,18 @@ impl Store {
         if region.id != message.region_id || !is_ours {
             return Ok(());
         }
-        let incoming = self.transfers.incoming.take();
-        let mut incoming = match incoming {
-            Some(known) if known.has_label_of(&message) => known,
-            Some(known) if known.outranks(&message) => {
-                // This is a late part of an older snapshot.
-                self.transfers.incoming = Some(known);
-                return Ok(());
-            }
-            other => {
-                if other.is_some() {
-                    self.forget_parts();
-                }
-                let Some(new) = Incoming::new(message.clone()) else { return Ok(()) };
-                new
-            }
+        let Some(received) = self.transfers.receiver.add(message, part, &mut self.data) else {
+            return Ok(());
         };
-        match incoming.accept(message, part, &mut self.data) {
-            Received::Waiting | Received::Damaged => self.transfers.incoming = Some(incoming),
-            Received::Contradictory => self.forget_parts(),
-            Received::Complete(message) => {
-                self.transfers.staged_bytes = incoming.bytes();
-                self.peer.step_snapshot(*message)?;
-                if !self.peer.node().has_snapshot() {
-                    // Consensus did not need the snapshot.
-                    self.forget_parts();
-                }
+        if let Received::Complete(message) = received {
+            self.peer.step_snapshot(*message)?;
+            if !self.peer.node().has_snapshot() {
+                // Consensus did not need the snapshot.
+                self.transfers.receiver.discard(region.id, &mut self.data);
             }
         }
         self.unsynced.add(part.len() as u64, self.now);
         Ok(())
-    }
-
-    fn forget_parts(&mut self) {
-        self.data.delete_range(CF_DEFAULT, keys::snapshot_parts(self.peer.region().id));
-        self.transfers.staged_bytes = 0;
     }
 
     /// Requests the slow work of a round.
@@ -103,9 +73,8 @@ impl Store {
             self.outbox.push(Effect::Region(Box::new(RegionJob::Build { region, part_bytes })));
         }
         if let Some(Restore { install, then, .. }) = restore {
-            let (bytes, at_once) = (self.transfers.staged_bytes, self.config.install_at_once);
-            let install = Install { at_once, bytes, ..install };
-            self.transfers.staged_bytes = 0;
+            let bytes = self.transfers.receiver.take_bytes();
+            let install = Install { at_once: self.config.install_at_once, bytes, ..install };
             self.transfers.restoring = Some((install, then));
             self.transfers.restore_waits = true;
         }
@@ -128,7 +97,7 @@ impl Store {
                 if let Err(error) = &source {
                     tracing::warn!(%error, "could not build a snapshot");
                 }
-                self.transfers.unused_ticks = 0;
+                self.transfers.timers.built();
                 self.peer.node_mut().storage_mut().built(source.ok());
                 Ok(())
             }
@@ -146,15 +115,9 @@ impl Store {
         let Some((install, then)) = self.transfers.restoring.take() else { return };
         let Some((metadata, data)) = label(&install.snapshot) else { return };
         let (index, term) = (metadata.index, metadata.term);
-        let apply_state = RaftApplyState {
-            applied_index: index,
-            truncated_state: Some(RaftTruncatedState { index, term }),
-            commit_index: index,
-            commit_term: term,
-        };
         let region = data.region.unwrap_or_default();
         tracing::info!(region = region.id, index, term, state = ?PeerState::Normal, "snapshot installed");
-        self.apply.reset(region, apply_state);
+        self.apply.reset(region, apply_state_after(&metadata));
         (self.durable_applied, self.gc_waits) = (index, None);
         self.unsynced.clear();
         let ready = self.peer.on_installed(index, &mut self.round);
@@ -169,8 +132,7 @@ impl Store {
         let index = metadata.map_or(0, |metadata| metadata.index);
         match self.peer.node().storage().source(index) {
             Some(source) => {
-                self.transfers.stalled_ticks_by_receiver.insert(to, 0);
-                self.transfers.unused_ticks = 0;
+                self.transfers.timers.begin(to);
                 self.outbox.push(Effect::Stream(Box::new(SnapStream { message, source })));
             }
             // The built snapshot was dropped in the meantime. Consensus will request a new one.
@@ -180,40 +142,27 @@ impl Store {
 
     /// Reports whether the snapshot to store `to` has arrived or was lost.
     pub fn snapshot_sent(&mut self, to: u64, arrived: bool) {
-        self.transfers.stalled_ticks_by_receiver.remove(&to);
+        self.transfers.timers.end(to);
         self.peer.snapshot_sent(to, arrived);
     }
 
     /// Reports that the transport is still working on the snapshot to store `to`. Without such
     /// reports, a snapshot counts as lost after `snapshot_patience`.
     pub fn snapshot_progress(&mut self, to: u64) {
-        self.transfers.stalled_ticks_by_receiver.entry(to).and_modify(|ticks| *ticks = 0);
+        self.transfers.timers.progress(to);
     }
 
     /// Ends transfers that make no progress, and drops unused snapshots.
     pub(super) fn tick_transfers(&mut self) {
-        let committed = self.peer.status().committed;
-        if self.transfers.incoming.take_if(|incoming| incoming.tick(committed)).is_some() {
-            self.forget_parts();
+        let (region, committed) = (self.peer.region().id, self.peer.status().committed);
+        self.transfers.receiver.tick(region, committed, &mut self.data);
+        let holds_snapshot = self.peer.node().storage().holds_snapshot();
+        let expired = self.transfers.timers.tick(holds_snapshot, self.config.snapshot_patience);
+        for to in expired.receivers {
+            self.peer.snapshot_sent(to, false);
         }
-        let patience = self.config.snapshot_patience;
-        for (to, mut ticks) in mem::take(&mut self.transfers.stalled_ticks_by_receiver) {
-            ticks += 1;
-            if ticks < patience {
-                self.transfers.stalled_ticks_by_receiver.insert(to, ticks);
-            } else {
-                // If the snapshot has arrived after all, its receiver has acknowledged it, and this
-                // report has no effect.
-                self.peer.snapshot_sent(to, false);
-            }
-        }
-        if self.peer.node().storage().holds_snapshot()
-            && self.transfers.stalled_ticks_by_receiver.is_empty()
-        {
-            self.transfers.unused_ticks += 1;
-            if self.transfers.unused_ticks >= patience {
-                self.peer.node_mut().storage_mut().release_snapshot();
-            }
+        if expired.is_snapshot_unused {
+            self.peer.node_mut().storage_mut().release_snapshot();
         }
     }
 }

@@ -73,7 +73,7 @@ impl<N: MembershipNode> MultiStore<N> {
         }
         // The job that removes a peer's data cannot do this: a newer peer may stage parts before it
         // runs.
-        if replica.transfers.incoming.is_some() || replica.transfers.offered {
+        if replica.transfers.receiver.is_collecting() || replica.transfers.offered {
             self.forget_parts(region);
         }
         // A leader may be destroyed before it has stepped down.

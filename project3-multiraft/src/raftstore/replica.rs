@@ -11,7 +11,7 @@ use raftkv::callback::Waiter;
 use raftkv::log_store::LogBatch;
 use raftkv::observer::PeerView;
 use raftkv::peer::{Micros, Peer};
-use raftkv::snapshot::{Incoming, Install};
+use raftkv::snapshot::{Install, Receiver, SendTimers};
 use raftkv::store::retry_queue::RetryQueue;
 
 use super::admin::RegionAdmin;
@@ -25,17 +25,12 @@ type Tick = u64;
 /// The snapshots of one region that are under way.
 #[derive(Default)]
 pub(super) struct Transfers {
-    pub incoming: Option<Incoming>,
-    /// Bytes that are staged for a snapshot that was offered to consensus.
-    pub staged: u64,
+    pub receiver: Receiver,
     /// A snapshot was offered to consensus. Its next Ready shows whether it was accepted.
     pub offered: bool,
     /// The installation under way, the region before it, and the log operations that follow it.
     pub restoring: Option<(Install, Region, LogBatch)>,
-    /// Ticks since a snapshot made progress, by receiving store. Removed when the result is known.
-    pub sent: BTreeMap<u64, u64>,
-    /// Ticks since a built snapshot was last used.
-    pub held: u64,
+    pub timers: SendTimers,
 }
 
 /// A peer with its apply state machine, and the store's own state about it.
