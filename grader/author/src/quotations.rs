@@ -52,8 +52,8 @@ pub(crate) fn check(workspace: &Workspace, course: &Course) -> Result<Vec<Compla
     let suites: BTreeSet<&String> =
         course.stages.iter().filter_map(|stage| packages.get(&stage.suite)).collect();
     let mut complaints = Vec::new();
-    for folder in suites {
-        for (file, source) in sources(workspace, folder)? {
+    for folder in suites.iter().flat_map(|suite| [suite.to_string(), format!("{suite}/harness")]) {
+        for (file, source) in sources(workspace, &folder)? {
             if source.contains("Check::new") || source.contains("_checks(") {
                 let mut quotations = Quotations::default();
                 quotations.collect(source.parse().unwrap_or_default());

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use protobuf::Message as _;
 use raft::eraftpb::{Entry, HardState, Message, MessageType};
-use raft_suite::harness::protocol::{Durable, Effect, Input, ReadyOut, Role, Status};
+use raft_harness::protocol::{Durable, Effect, Input, ReadyOut, Role, Status};
 use serde_bytes::ByteBuf;
 
 macro_rules! faults {

@@ -19,7 +19,7 @@ use proto::eraftpb;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChange, ConfChangeType, ConfChangeV2};
 use raft::{ProgressState, RawNode, StateRole, Storage};
-use raft_suite::harness::members;
+use raft_harness::members;
 
 /// The reason for a refusal.
 #[derive(Debug)]

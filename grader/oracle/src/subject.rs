@@ -2,7 +2,7 @@
 
 use raft::eraftpb::{ConfChange, ConfChangeV2, ConfState, Entry, HardState, Message, Snapshot};
 use raft::{Config, GetEntriesContext, RawNode, ReadOnlyOption, Ready, SnapshotStatus, StateRole};
-use raft_suite::harness::protocol::{
+use raft_harness::protocol::{
     self, Durable, Effect, Input, RaftNode, ReadyOut, Role, Status,
 };
 use serde_bytes::ByteBuf;

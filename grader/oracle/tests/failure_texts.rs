@@ -16,7 +16,7 @@ mod transactions;
 
 use cause::cause;
 use raftkv::Error;
-use raftkv_suite::harness::call_log::CallLog;
+use raftkv_harness::call_log::CallLog;
 
 #[test]
 fn only_an_operator_gets_advice() {

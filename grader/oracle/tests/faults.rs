@@ -4,9 +4,9 @@
 
 use std::process::ExitCode;
 
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::World;
-use raft_suite::harness::world::chaos::{self, Coverage, Plan};
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::World;
+use raft_harness::world::chaos::{self, Coverage, Plan};
 use sim::failure::{Failure, Outcome};
 use sim::harness::Test;
 

@@ -4,10 +4,10 @@
 use std::process::Command;
 
 use oracle::InjectedFault;
-use raft_suite::harness::messages::entry;
-use raft_suite::harness::monitor::{Monitors, Nodes};
-use raft_suite::harness::protocol::{Role, Status};
-use raft_suite::harness::world::{Taken, When};
+use raft_harness::messages::entry;
+use raft_harness::monitor::{Monitors, Nodes};
+use raft_harness::protocol::{Role, Status};
+use raft_harness::world::{Taken, When};
 
 struct Verdict {
     verdict: String,

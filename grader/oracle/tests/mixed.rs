@@ -19,9 +19,9 @@ mod support {
 use std::process::ExitCode;
 
 use oracle::Oracle;
-use raft_suite::harness::protocol::{Effect, Input, Level, RaftNode};
-use raft_suite::harness::world::World;
-use raft_suite::harness::world::chaos::{self, Plan};
+use raft_harness::protocol::{Effect, Input, Level, RaftNode};
+use raft_harness::world::World;
+use raft_harness::world::chaos::{self, Plan};
 use sim::failure::Outcome;
 use sim::harness::Test;
 use sim::seam::Subject;

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use raft_suite::harness::cases::{Case, Step, pairs_and_triples};
-use raft_suite::harness::world::Setup;
+use raft_harness::cases::{Case, Step, pairs_and_triples};
+use raft_harness::world::Setup;
 
 /// Returns each case as the number of its start, followed by the numbers of its steps.
 fn numbered(starts: usize, steps: usize, copies: usize) -> BTreeSet<Vec<usize>> {

@@ -54,7 +54,7 @@ const SWITCH: [(&str, &str, &str); 8] = [
     (
         GAME_MAIN,
         "let node = InProcess(adapters::subject::Node::",
-        "raft_suite::harness::notation::use_names_of_own_raft();\n    let node = InProcess(adapters::Subject::",
+        "raft_harness::notation::use_names_of_own_raft();\n    let node = InProcess(adapters::Subject::",
     ),
     (
         STORE_NODE,

@@ -7,14 +7,14 @@ mod adapters;
 
 use std::process::ExitCode;
 
-use raft_suite::harness::counts;
+use raft_harness::counts;
 use sim::harness::{run_suites, suite};
 
 /// The track names its tests in quotes, and then those that it leaves out.
 const TRACK: &str = include_str!("../track.toml");
 
 fn main() -> ExitCode {
-    raft_suite::harness::notation::use_names_of_own_raft();
+    raft_harness::notation::use_names_of_own_raft();
     let node = adapters::Subject::default;
     if let Some(code) = counts::print_if_asked(node) {
         return code;

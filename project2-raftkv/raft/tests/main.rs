@@ -7,7 +7,7 @@ mod adapters;
 
 use std::process::ExitCode;
 
-use raft_suite::harness::counts;
+use raft_harness::counts;
 use sim::harness::{run_suites, suite};
 
 fn main() -> ExitCode {

@@ -18,7 +18,7 @@ use raftkv::snapshot::{Install, SnapSource, resume};
 use raftkv::storage::RegionReader;
 use raftkv::store::answer;
 use raftkv::{Error, Refusal, Result, cmd, keys};
-use raftkv_suite::harness::unit::protocol::{
+use raftkv_harness::unit::protocol::{
     ClientAnswer, Dump, Effect, Entry, File, Input, Opened, Outcome, Parts, Round as Shown, State,
     Stop, TAIL_KEY,
 };

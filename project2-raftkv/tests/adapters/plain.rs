@@ -7,7 +7,7 @@ use proto::raft_cmdpb::RaftRequestHeader;
 use proto::raft_serverpb::{RaftApplyState, RaftLocalState, RaftTruncatedState};
 use raftkv::Refusal;
 use raftkv::log_store::LogOp;
-use raftkv_suite::harness::unit::protocol::{ApplyState, Entry, Header, Op, Refused, State};
+use raftkv_harness::unit::protocol::{ApplyState, Entry, Header, Op, Refused, State};
 
 pub fn entry(entry: eraftpb::Entry) -> Entry {
     Entry { index: entry.index, term: entry.term, data: entry.data.to_vec() }

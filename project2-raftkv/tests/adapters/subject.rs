@@ -7,7 +7,7 @@ use raftkv::log_store::LogStore;
 use raftkv::pipeline::Action;
 use raftkv::store::{Config, Effect, RegionJob};
 use raftkv::{Result, Store};
-use raftkv_suite::harness::config::StoreConfig;
+use raftkv_harness::config::StoreConfig;
 use sim::cluster::protocol::{Inspected, Look, Micros, Open};
 use sim::cluster::recorder::Recorder;
 use standalone::engine::Engine;

@@ -10,7 +10,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use multiraft_suite::harness::store::config::{StoreConfig, first_region};
+use multiraft_harness::store::config::{StoreConfig, first_region};
 use prost::Message as _;
 use sim::cluster::protocol::{Cluster, Micros, NodeId};
 use sim::cluster::setup::{MS, SECOND};

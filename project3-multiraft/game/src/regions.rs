@@ -5,7 +5,7 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use multiraft_suite::harness::store::pd::boundary;
+use multiraft_harness::store::pd::boundary;
 use proto::metapb::Region;
 use sim::cluster::protocol::{NodeId, RegionView};
 use standalone::keys::TAIL_START;

@@ -6,7 +6,7 @@
 
 use std::mem;
 
-use multiraft_suite::harness::store::pd::boundary;
+use multiraft_harness::store::pd::boundary;
 use proto::metapb::{Peer, Region, RegionEpoch};
 use sim::cluster::protocol::{Micros, NodeId, RegionView};
 use sim::cluster::setup::{MS, SECOND};

@@ -14,7 +14,7 @@ use std::rc::Rc;
 use prost::Message as _;
 use proto::errorpb;
 use proto::kvrpcpb::{RawGetRequest, RawGetResponse, RawPutResponse};
-use raftkv_suite::harness::dialect::RawDialect;
+use raftkv_harness::dialect::RawDialect;
 use sim::cluster::dialect::{Answer, Dialect, MessageInfo};
 use sim::cluster::protocol::{Channel, Micros, NodeId};
 use sim::history::Op;

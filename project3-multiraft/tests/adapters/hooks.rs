@@ -1,7 +1,7 @@
 //! The subject of the `hooks` tests: the node of stage 3A or 3X, with more inputs.
 
-use raft_suite::harness::hooks::{Effect, Input, Seams, Setting};
-use raft_suite::harness::protocol;
+use raft_harness::hooks::{Effect, Input, Seams, Setting};
+use raft_harness::protocol;
 use raftcore::MemStorage;
 use sim::seam::Subject;
 

@@ -1,12 +1,12 @@
 //! The subject of stages 3A and 3X: answers the suite's inputs with a [`MemberNode`] or a
-//! [`JointNode`]. The table in `raft_suite::harness::protocol` describes each answer.
+//! [`JointNode`]. The table in `raft_harness::protocol` describes each answer.
 
 use bytes::Bytes;
 use multiraft::membership::joint::{JointNode, conf};
 use multiraft::membership::{MemberNode, Result};
 use proto::eraftpb::{ConfChange, ConfState};
-use raft_suite::harness::protocol::{Effect, Input, RaftNode};
-use raft_suite::harness::world::self_check;
+use raft_harness::protocol::{Effect, Input, RaftNode};
+use raft_harness::world::self_check;
 use raftcore::{MemStorage, Ready};
 use sim::seam::Subject;
 

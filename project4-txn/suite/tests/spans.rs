@@ -1,7 +1,7 @@
 //! The events that a trace of stage 4D reports about transactions: each lock, from the answer that
 //! confirms it to the commit or rollback that ends it.
 
-use multiraft_suite::harness::store::pd::Pd;
+use multiraft_harness::store::pd::Pd;
 use prost::Message;
 use proto::kvrpcpb as pb;
 use sim::cluster::dialect::{Dialect, MessageInfo};

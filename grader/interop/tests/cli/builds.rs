@@ -24,13 +24,16 @@ const COMMANDS: [&str; 11] = [
 ];
 
 /// The libraries that take long to compile, or that have such libraries above them.
-const SHARED: [&str; 10] = [
+const SHARED: [&str; 13] = [
     "clap",
     "redb",
     "serde_json",
     "sim_base",
     "sim",
     "raftcore",
+    "raft_harness",
+    "raftkv_harness",
+    "multiraft_harness",
     "raft_suite",
     "raftkv_suite",
     "multiraft_suite",

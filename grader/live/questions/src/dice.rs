@@ -3,7 +3,7 @@
 //! A seed stands for a question only as long as the draws keep their order. So one more draw in a
 //! kind, or two draws in the other order, changes all sheets with that kind.
 
-use raft_suite::harness::protocol::RaftNode;
+use raft_harness::protocol::RaftNode;
 use sim::link::Launch;
 use sim::rng::Rng;
 

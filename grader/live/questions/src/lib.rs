@@ -57,7 +57,7 @@ mod project4 {
     mod tricky;
 }
 
-use raft_suite::harness::protocol::RaftNode;
+use raft_harness::protocol::RaftNode;
 use serde::Deserialize;
 use sim::failure::Outcome;
 use sim::link::{InProcess, Launch};

@@ -1,6 +1,6 @@
 //! The test cases. The world's monitors check after each start that a store has kept its promises.
 
-use multiraft_suite::harness::store::pd::Goal;
+use multiraft_harness::store::pd::Goal;
 use raftkv::cmd::MAX_ENTRY_LEN;
 use raftkv::startup_checks::{DATA, FILES, JOURNAL, LOG};
 use sim::cluster::faults::{Cut, Fault, Point, Who};

@@ -3,9 +3,9 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use multiraft_suite::harness::store::config::StoreConfig;
-use multiraft_suite::harness::store::dialect::ManyRegions;
-use multiraft_suite::harness::store::pd::{Goal, Pd};
+use multiraft_harness::store::config::StoreConfig;
+use multiraft_harness::store::dialect::ManyRegions;
+use multiraft_harness::store::pd::{Goal, Pd};
 use sim::cluster::faults::{Cut, Fault, Who};
 use sim::cluster::plan::{Mix, Plan, PlannedOp};
 use sim::cluster::protocol::{Cluster, NodeId};
@@ -42,10 +42,10 @@ impl<'w, 'a> Group<'w, 'a> {
         let limits = if run.seed.is_multiple_of(2) { (12, 1 << 20) } else { (1 << 20, 1 << 30) };
         let pd = Rc::new(RefCell::new(Pd::new()));
         let mut world = if project == 2 {
-            let mut config = raftkv_suite::harness::config::StoreConfig::new(3);
+            let mut config = raftkv_harness::config::StoreConfig::new(3);
             (config.disciplined, config.lease_read) = (true, true);
             (config.gc_entries, config.gc_bytes) = limits;
-            World::new(run, config.setup(), raftkv_suite::harness::dialect::dialect())?
+            World::new(run, config.setup(), raftkv_harness::dialect::dialect())?
         } else {
             let mut config = StoreConfig::new(3, 3);
             (config.disciplined, config.lease_read) = (true, true);

@@ -1,8 +1,8 @@
 //! Machines that half work: hung disks, slow links, a scheduler that is away or belongs to another
 //! cluster, and a store that stays down.
 
-use multiraft_suite::harness::store::messages::SCHEDULER;
-use multiraft_suite::harness::store::pd::Goal;
+use multiraft_harness::store::messages::SCHEDULER;
+use multiraft_harness::store::pd::Goal;
 use sim::cluster::faults::{Cut, Fault, Who};
 use sim::cluster::protocol::{Cluster, Micros, NodeId};
 use sim::cluster::setup::SECOND;

@@ -4,9 +4,9 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use multiraft_suite::harness::store::config::StoreConfig;
-use multiraft_suite::harness::store::dialect::ManyRegions;
-use multiraft_suite::harness::store::pd::{Pd, Unrest};
+use multiraft_harness::store::config::StoreConfig;
+use multiraft_harness::store::dialect::ManyRegions;
+use multiraft_harness::store::pd::{Pd, Unrest};
 use sim::cluster::dialect::Dialect;
 use sim::cluster::faults::Chaos;
 use sim::cluster::plan::Mix;
@@ -37,9 +37,9 @@ fn servers(seed: u64, project: u8) -> Scenario {
     let gc_entries = if seed.is_multiple_of(2) { 8 } else { 10_000 };
     let lease_read = !seed.is_multiple_of(5);
     if project == 2 {
-        let mut config = raftkv_suite::harness::config::StoreConfig::new(3);
+        let mut config = raftkv_harness::config::StoreConfig::new(3);
         (config.gc_entries, config.lease_read) = (gc_entries, lease_read);
-        Scenario::new(config.setup(), raftkv_suite::harness::dialect::dialect)
+        Scenario::new(config.setup(), raftkv_harness::dialect::dialect)
     } else {
         let config = StoreConfig { gc_entries, lease_read, ..StoreConfig::new(4, 3) };
         Scenario::new(config.setup(), restless).probe(|world| world.monitors().covers_all_keys())

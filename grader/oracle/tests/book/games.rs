@@ -5,7 +5,7 @@ use proptest::sample::{Index, select};
 use proptest::test_runner::{Config, RngSeed};
 use prost::Message as _;
 use proto::eraftpb::{Message, MessageType};
-use raft_suite::harness::protocol::{Effect, Input, RaftNode};
+use raft_harness::protocol::{Effect, Input, RaftNode};
 use sim::link::{InProcess, Launch};
 use sim::play::{Cause, MAX_BYTES, MAX_MOVES, Played, Request};
 use sim::seam::Subject;
@@ -257,7 +257,7 @@ fn the_engines_alone_still_play_scripts() {
     let (node, store) = (InProcess(Node::default), InProcess(Store::default));
     let [raft, txn] = ["figure-8", "transfer"]
         .map(|name| Request::new(&read(format!("docs/scripts/{name}.play"))));
-    assert_eq!(raft_suite::harness::play::play(&node, &raft, &mut ()).stop, None);
+    assert_eq!(raft_harness::play::play(&node, &raft, &mut ()).stop, None);
     assert_eq!(txn_suite::harness::play::play(&store, &txn, &mut ()).stop, None);
 }
 

@@ -1,5 +1,5 @@
 //! The program under test: handles the suites' inputs with a driver and a storage in memory, as the
-//! table in `raft_suite::harness::protocol` specifies.
+//! table in `raft_harness::protocol` specifies.
 
 mod storage;
 
@@ -8,8 +8,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use bytes::Bytes;
 use ownraft::{Driver, Node};
 use prost::Message;
-use raft_suite::harness::protocol::{self, Durable, Effect, Input, RaftNode, ReadyOut};
-use raft_suite::harness::world::self_check;
+use raft_harness::protocol::{self, Durable, Effect, Input, RaftNode, ReadyOut};
+use raft_harness::world::self_check;
 use raftcore::{Error, RaftState, Ready, Role};
 use serde_bytes::ByteBuf;
 

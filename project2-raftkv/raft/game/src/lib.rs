@@ -1,6 +1,6 @@
 //! The Raft game of `cargo grade play`. You can skip this crate.
 //!
-//! Its engine is [`raft_suite::harness::play`]: real nodes, their disks and their messages, under
+//! Its engine is [`raft_harness::play`]: real nodes, their disks and their messages, under
 //! the monitors of the graded tests. This crate adds what a person needs in order to follow them.
 //! It only observes. The nodes get the same inputs as they would from the engine alone.
 //!
@@ -30,11 +30,11 @@ mod words;
 
 use std::cell::RefCell;
 
-use raft_suite::harness::play as engine;
-use raft_suite::harness::play::group::Group;
-use raft_suite::harness::play::moves::{Move, Stage};
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::Lab;
+use raft_harness::play as engine;
+use raft_harness::play::group::Group;
+use raft_harness::play::moves::{Move, Stage};
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::Lab;
 use sim::harness::Run;
 use sim::link::Launch;
 use sim::play::{Played, Request, Watch};

@@ -5,8 +5,8 @@
 //!
 //! Reading decides only what a line means. Whether the move is possible is for [`crate::scene`].
 
-use raft_suite::harness::play::group::Group;
-use raft_suite::harness::play::moves::{self, Move};
+use raft_harness::play::group::Group;
+use raft_harness::play::moves::{self, Move};
 
 use crate::clients::{Clients, Wish};
 use crate::members::{Order, Verb};

@@ -8,9 +8,9 @@
 //! of the last voter, reaches the leader, so that a player sees what the real code does with it.
 
 use proto::eraftpb::{ConfChangeType, ConfState, Entry, EntryType};
-use raft_suite::harness::members::{self, Change};
-use raft_suite::harness::play::group::{Group, Obstacle};
-use raft_suite::harness::protocol::{Input, Role};
+use raft_harness::members::{self, Change};
+use raft_harness::play::group::{Group, Obstacle};
+use raft_harness::protocol::{Input, Role};
 use sim::play::Refusal;
 use story::Offer;
 

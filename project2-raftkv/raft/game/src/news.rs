@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::protocol::{Role, Status};
+use raft_harness::protocol::{Role, Status};
 use story::Turn;
 
 use crate::scene::Raft;

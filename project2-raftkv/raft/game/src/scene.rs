@@ -12,10 +12,10 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use raft_suite::harness::messages::Packet;
-use raft_suite::harness::play::group::{Group, Obstacle};
-use raft_suite::harness::play::moves::{Action, Move, Setting, Stage};
-use raft_suite::harness::protocol::Role;
+use raft_harness::messages::Packet;
+use raft_harness::play::group::{Group, Obstacle};
+use raft_harness::play::moves::{Action, Move, Setting, Stage};
+use raft_harness::protocol::Role;
 use sim::play::{Board, Cause, Game, Refusal, Request, Stop};
 use story::{Scene, Turn};
 

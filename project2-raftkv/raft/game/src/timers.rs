@@ -10,9 +10,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raft_suite::harness::play::group::Group;
-use raft_suite::harness::play::moves::{Action, Fate, Move};
-use raft_suite::harness::protocol::Role;
+use raft_harness::play::group::Group;
+use raft_harness::play::moves::{Action, Fate, Move};
+use raft_harness::protocol::Role;
 use sim::rng::Rng;
 
 /// The time between heartbeats.

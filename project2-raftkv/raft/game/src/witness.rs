@@ -14,9 +14,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
 use proto::eraftpb::{ConfState, Message, MessageType as Type};
-use raft_suite::harness::messages::Packet;
-use raft_suite::harness::play::group::{self, Event, Group, QUORUM_TICKS};
-use raft_suite::harness::protocol::{Role, Status};
+use raft_harness::messages::Packet;
+use raft_harness::play::group::{self, Event, Group, QUORUM_TICKS};
+use raft_harness::protocol::{Role, Status};
 
 use crate::arrivals::{Arrival, Sentence};
 

@@ -1,8 +1,8 @@
 //! The words for messages, entries and nodes that all sentences share.
 
 use proto::eraftpb::{Entry, Message, MessageType as Type};
-use raft_suite::harness::notation;
-use raft_suite::harness::protocol::Status;
+use raft_harness::notation;
+use raft_harness::protocol::Status;
 
 use crate::clients::{Command, capitalized};
 use crate::members;

@@ -9,7 +9,7 @@ use std::mem;
 use bytes::Bytes;
 use prost::Message as _;
 use proto::eraftpb::{EntryType, HardState, Message};
-use raft_suite::harness::protocol::{Effect, Input, Level, ReadyOut};
+use raft_harness::protocol::{Effect, Input, Level, ReadyOut};
 use raftcore::{CampaignKind, Config, Error, MemStorage, Raft};
 
 use super::whole::{encode, log, status};

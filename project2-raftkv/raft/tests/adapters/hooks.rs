@@ -1,10 +1,10 @@
-//! The subject of the `hooks` tests: handles the inputs of `raft_suite::harness::hooks` with a
+//! The subject of the `hooks` tests: handles the inputs of `raft_harness::hooks` with a
 //! `Raft`.
 
-use raft_suite::harness::hooks::{Effect, Input, Seams, Setting};
-use raft_suite::harness::messages::voters;
-use raft_suite::harness::protocol::{self, Durable};
-use raft_suite::harness::world::self_check;
+use raft_harness::hooks::{Effect, Input, Seams, Setting};
+use raft_harness::messages::voters;
+use raft_harness::protocol::{self, Durable};
+use raft_harness::world::self_check;
 use raftcore::{Config, Error, Majority, MemStorage, Progress, RawNode, Ready, Result};
 use sim::seam::Subject;
 

@@ -1,8 +1,8 @@
 //! The program under test: handles the suites' inputs with this crate, as the table in
-//! `raft_suite::harness::protocol` specifies.
+//! `raft_harness::protocol` specifies.
 
-use raft_suite::harness::protocol::{self, Durable, Effect, Input, Level, RaftNode};
-use raft_suite::harness::world::self_check;
+use raft_harness::protocol::{self, Durable, Effect, Input, Level, RaftNode};
+use raft_harness::world::self_check;
 use raftcore::{Error, MemStorage, RawNode, Ready};
 use sim::seam::Subject;
 

@@ -6,7 +6,7 @@ use std::fmt::Display;
 use bytes::Bytes;
 use prost::Message as _;
 use proto::eraftpb::{Entry, Message};
-use raft_suite::harness::protocol::{self, Durable, Effect, Input, ReadyOut};
+use raft_harness::protocol::{self, Durable, Effect, Input, ReadyOut};
 use raftcore::{Error, MemStorage, Raft, RaftState, RawNode, Ready, Role};
 use serde_bytes::ByteBuf;
 

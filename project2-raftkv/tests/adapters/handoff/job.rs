@@ -12,7 +12,7 @@ use raftkv::peer_storage::{self, INIT_INDEX, first_apply_state};
 use raftkv::region::{FIRST_REGION as REGION, first_region};
 use raftkv::snapshot::{Install, SnapSource};
 use raftkv::{Result, keys};
-use raftkv_suite::harness::scripted::{Job, MANY_KEYS, Report};
+use raftkv_harness::scripted::{Job, MANY_KEYS, Report};
 use redb::StorageBackend;
 use sim::disk::RecordingDisk;
 use standalone::engine::{CF_DEFAULT, Durability, Engine, Options, WriteBatch};

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use raftkv::Result;
 use raftkv::log_store::{LogStore, RedbLog};
-use raftkv_suite::harness::scripted::{Handoff, Input, Report};
+use raftkv_harness::scripted::{Handoff, Input, Report};
 use sim::disk::RecordingDisk;
 use sim::seam::Subject;
 use standalone::engine::{Engine, Options};

@@ -5,7 +5,7 @@ use proto::eraftpb::Message;
 use raftcore::{Ready, Result, Role, StorageError};
 use raftkv::node::{NodeStatus, RaftNode};
 use raftkv::peer_storage::PeerStorage;
-use raftkv_suite::harness::scripted::{PEER, Report};
+use raftkv_harness::scripted::{PEER, Report};
 
 pub struct ScriptedNode {
     pub storage: PeerStorage,

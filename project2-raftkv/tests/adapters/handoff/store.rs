@@ -14,7 +14,7 @@ use raftkv::region::FIRST_REGION;
 use raftkv::snapshot::SnapSource;
 use raftkv::store::{Config, Effect, Request};
 use raftkv::{Result, Store};
-use raftkv_suite::harness::scripted::{Report, ToStore};
+use raftkv_harness::scripted::{Report, ToStore};
 use standalone::engine::{CF_DEFAULT, Durability, Engine};
 use standalone::keys::raw_key;
 

@@ -12,7 +12,7 @@ mod reasons;
 mod scripted;
 
 use multiraft::scheduler::Step;
-use multiraft_suite::harness::store::messages::FromScheduler;
+use multiraft_harness::store::messages::FromScheduler;
 use sim::cluster::protocol::{Micros, NodeId, RegionView};
 
 use crate::client::Route;

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multiraft::scheduler::{Change, Cluster, Config, Kind, Operator, Policy};
-use multiraft_suite::harness::store::messages::{FromScheduler, ToScheduler};
-use multiraft_suite::harness::store::pd::boundary;
+use multiraft_harness::store::messages::{FromScheduler, ToScheduler};
+use multiraft_harness::store::pd::boundary;
 use prost::Message as _;
 use proto::metapb::{Peer, Region, RegionEpoch, Store};
 use proto::pdpb;

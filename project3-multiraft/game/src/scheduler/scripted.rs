@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use multiraft::scheduler::Step;
-use multiraft_suite::harness::store::pd::{Goal, Pd};
+use multiraft_harness::store::pd::{Goal, Pd};
 use sim::cluster::protocol::{Micros, NodeId, RegionView};
 
 use super::{Letter, Order, Plan, PlanKey, describe, describe_split};

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use prost::Message as _;
 use proto::eraftpb::{ConfChangeV2, Entry, EntryType};
-use raft_suite::harness::members::{Change, add, at_once_until_told, remove};
-use raft_suite::harness::protocol::Role;
-use raft_suite::harness::world::{Lab, Net, Node, ScriptedPeers, Setup, expect};
+use raft_harness::members::{Change, add, at_once_until_told, remove};
+use raft_harness::protocol::Role;
+use raft_harness::world::{Lab, Net, Node, ScriptedPeers, Setup, expect};
 use sim::failure::{Failure, Outcome};
 
 use crate::harness::scene::{lead, led_group, stranger};
@@ -60,7 +60,7 @@ pub fn before_the_move<'l>(lab: &'l Lab<'l>) -> Outcome<Net<'l>> {
 }
 
 /// Checks that a new node in {n1 n2 n3, learner n4} can apply this change. The world compares the
-/// resulting members with the table in `raft_suite::harness::members`.
+/// resulting members with the table in `raft_harness::members`.
 pub fn expect_applied<'l>(lab: &'l Lab<'l>, change: Change) -> Outcome {
     let mut node = lab.node(Setup::of(1, &[1, 2, 3]).learners(&[4]))?;
     node.settle()?;

@@ -3,7 +3,7 @@
 //! You can skip this folder. The graded tests are in the folders of the stages.
 
 pub(crate) mod joint_scene;
-pub(crate) mod notation;
 pub(crate) mod scene;
 pub mod scheduler;
-pub mod store;
+
+pub(crate) use multiraft_harness::{notation, store};

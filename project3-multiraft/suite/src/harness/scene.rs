@@ -2,9 +2,9 @@
 
 use prost::Message as _;
 use proto::eraftpb::{ConfChange, Entry, EntryType, Message, MessageType};
-use raft_suite::harness::members;
-use raft_suite::harness::messages::{self, Packet, message};
-use raft_suite::harness::world::{Lab, Net, Node, ScriptedPeers, Setup, expect};
+use raft_harness::members;
+use raft_harness::messages::{self, Packet, message};
+use raft_harness::world::{Lab, Net, Node, ScriptedPeers, Setup, expect};
 use sim::failure::{Failure, Outcome};
 
 /// Returns an entry that changes the members.
@@ -143,7 +143,7 @@ pub fn expect_works(net: &mut Net, leader: u64, why: &str) -> Outcome {
         net.node(leader)?.leads()?,
         format!("n{leader} should lead"),
         why,
-        format!("now: {}", raft_suite::harness::notation::status(leader, &net.status(leader)?)),
+        format!("now: {}", raft_harness::notation::status(leader, &net.status(leader)?)),
     )?;
     net.propose(leader, b"is the group alive?")?;
     let status = net.status(leader)?;

@@ -1,11 +1,11 @@
 //! Applying a change: its effect on the members, and on the leader's progress.
 
 use proto::eraftpb::{ConfChange, MessageType};
-use raft_suite::harness::members::{self, add, add_learner, remove};
-use raft_suite::harness::messages::{accepted, of_kind, vote};
-use raft_suite::harness::notation;
-use raft_suite::harness::protocol::{RaftNode, Role};
-use raft_suite::harness::world::{Lab, Node, Setup, World, expect};
+use raft_harness::members::{self, add, add_learner, remove};
+use raft_harness::messages::{accepted, of_kind, vote};
+use raft_harness::notation;
+use raft_harness::protocol::{RaftNode, Role};
+use raft_harness::world::{Lab, Node, Setup, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::scene::{lead, leader};

@@ -1,10 +1,10 @@
 //! The conditions under which a node may campaign.
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::members;
-use raft_suite::harness::messages::{Packet, entry};
-use raft_suite::harness::protocol::{Input, RaftNode, Role};
-use raft_suite::harness::world::{Lab, Node, Setup, World, expect};
+use raft_harness::members;
+use raft_harness::messages::{Packet, entry};
+use raft_harness::protocol::{Input, RaftNode, Role};
+use raft_harness::world::{Lab, Node, Setup, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::scene::{change_entry, expect_works, led_group, timeout_now};

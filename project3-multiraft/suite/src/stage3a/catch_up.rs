@@ -1,11 +1,11 @@
 //! Transfers that the leader accepts: it sends the missing entries first, and then MsgTimeoutNow.
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::members::remove;
-use raft_suite::harness::messages::{accepted, request_vote};
-use raft_suite::harness::notation;
-use raft_suite::harness::protocol::{Input, RaftNode, Role};
-use raft_suite::harness::world::{Lab, Node, Setup, World, expect};
+use raft_harness::members::remove;
+use raft_harness::messages::{accepted, request_vote};
+use raft_harness::notation;
+use raft_harness::protocol::{Input, RaftNode, Role};
+use raft_harness::world::{Lab, Node, Setup, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::scene::{
@@ -165,7 +165,7 @@ fn no_proposals_while_the_leader_hands_over(run: &mut World) -> Outcome {
     let _ = node.propose_change(&remove(2))?;
     expect_changes(&mut node, &[], why)?;
     let brought =
-        vec![raft_suite::harness::messages::entry(0, 0, b"x"), change_entry(0, 0, &remove(2))];
+        vec![raft_harness::messages::entry(0, 0, b"x"), change_entry(0, 0, &remove(2))];
     node.deliver(&forward(2, 1, brought).into())?;
     expect::status(&mut node, "still at the same last index", why, |s| s.last_index == last)
 }

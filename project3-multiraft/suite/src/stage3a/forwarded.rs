@@ -1,10 +1,10 @@
 //! Changes that a follower forwards to its leader.
 
 use proto::eraftpb::{ConfChange, Entry, EntryType};
-use raft_suite::harness::members::{Change, add, remove};
-use raft_suite::harness::messages::entry;
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::{Lab, Node, World, expect};
+use raft_harness::members::{Change, add, remove};
+use raft_harness::messages::entry;
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::{Lab, Node, World, expect};
 use sim::failure::{Outcome, show};
 
 use crate::harness::scene::{change_entry, expect_changes, forward, leader};

@@ -1,9 +1,9 @@
 //! Transfers in which the transferee does not take over.
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::messages::accepted;
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::{Lab, Node, ScriptedPeers, World, expect};
+use raft_harness::messages::accepted;
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::{Lab, Node, ScriptedPeers, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::scene::{expect_closed, expect_open, expect_works, leader, led_group};

@@ -3,12 +3,12 @@
 
 use prost::Message as _;
 use proto::eraftpb::{ConfChange, ConfChangeType, Entry, EntryType, MessageType};
-use raft_suite::harness::hooks::{Driver, Input, Seams, Setting, Tester};
-use raft_suite::harness::members::{Change, add, remove};
-use raft_suite::harness::messages::{Packet, of_kind};
-use raft_suite::harness::notation;
-use raft_suite::harness::protocol::{self, Level};
-use raft_suite::harness::world::{Setup, expect};
+use raft_harness::hooks::{Driver, Input, Seams, Setting, Tester};
+use raft_harness::members::{Change, add, remove};
+use raft_harness::messages::{Packet, of_kind};
+use raft_harness::notation;
+use raft_harness::protocol::{self, Level};
+use raft_harness::world::{Setup, expect};
 use sim::failure::Outcome;
 
 use super::forwarded::expect_appended;

@@ -1,11 +1,11 @@
 //! The leader removes itself.
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::members::{self, add, add_learner, remove};
-use raft_suite::harness::messages::of_kind;
-use raft_suite::harness::notation;
-use raft_suite::harness::protocol::{RaftNode, Role};
-use raft_suite::harness::world::{Lab, World, expect};
+use raft_harness::members::{self, add, add_learner, remove};
+use raft_harness::messages::of_kind;
+use raft_harness::notation;
+use raft_harness::protocol::{RaftNode, Role};
+use raft_harness::world::{Lab, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::scene::{expect_changes, expect_works, leader, led_group};

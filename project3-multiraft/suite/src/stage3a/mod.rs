@@ -1,6 +1,6 @@
 //! Stage 3A: membership changes and leadership transfers (thesis, chapter 4 and section 3.10).
 //!
-//! The world is that of `raft_suite`. A node gets the same inputs as in project 2, and three more:
+//! The world is that of `raft_harness`. A node gets the same inputs as in project 2, and three more:
 //! `ProposeConfChange`, `ApplyConfChange` and `TransferLeader`. The world applies committed
 //! membership changes. It knows the result of each change, and compares the node's answer with it.
 
@@ -19,7 +19,7 @@ mod storm;
 mod transfer;
 mod under_way;
 
-use raft_suite::harness::protocol::RaftNode;
+use raft_harness::protocol::RaftNode;
 use sim::harness::Test;
 
 /// Returns the tests in course order.

@@ -1,10 +1,10 @@
 //! Transfer requests that reach a follower, or arrive over the network.
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::messages::heartbeat;
-use raft_suite::harness::notation;
-use raft_suite::harness::protocol::{RaftNode, Role};
-use raft_suite::harness::world::{Lab, Setup, World, expect};
+use raft_harness::messages::heartbeat;
+use raft_harness::notation;
+use raft_harness::protocol::{RaftNode, Role};
+use raft_harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::scene::{expect_open, expect_works, leader, led_group, transfer_request};

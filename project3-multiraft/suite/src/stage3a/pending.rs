@@ -1,10 +1,10 @@
 //! The pending change: its contents, its index, and the nodes that check it.
 
 use proto::eraftpb::{ConfChange, MessageType};
-use raft_suite::harness::members::{add, add_learner, remove, show_change};
-use raft_suite::harness::messages::{accepted, entry, heartbeat, vote};
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::{Lab, Setup, World, expect};
+use raft_harness::members::{add, add_learner, remove, show_change};
+use raft_harness::messages::{accepted, entry, heartbeat, vote};
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::{Lab, Setup, World, expect};
 use sim::failure::{Outcome, show};
 
 use crate::harness::scene::{change_entry, changes, expect_changes, forward, lead, leader};

@@ -1,11 +1,11 @@
 //! Proposing a change: one at a time, and not too early in a term.
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::members::{add, add_learner, remove};
-use raft_suite::harness::messages::{accepted, entry, vote};
-use raft_suite::harness::notation;
-use raft_suite::harness::protocol::{RaftNode, Role};
-use raft_suite::harness::world::{Lab, Setup, World, expect};
+use raft_harness::members::{add, add_learner, remove};
+use raft_harness::messages::{accepted, entry, vote};
+use raft_harness::notation;
+use raft_harness::protocol::{RaftNode, Role};
+use raft_harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::scene::{

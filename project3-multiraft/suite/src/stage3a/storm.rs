@@ -5,9 +5,9 @@
 //! monitors check the five properties of the paper's figure 3. They also check that a leader's
 //! members are at most one change behind those of any other node.
 
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::World;
-use raft_suite::harness::world::chaos::{self, Plan};
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::World;
+use raft_harness::world::chaos::{self, Plan};
 use sim::failure::Outcome;
 
 holes::graded_tests!(RaftNode);

@@ -1,11 +1,11 @@
 //! Transfers that the leader refuses, without any lasting effect.
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::members::{add, remove};
-use raft_suite::harness::messages::refused;
-use raft_suite::harness::notation;
-use raft_suite::harness::protocol::{Input, RaftNode};
-use raft_suite::harness::world::{Lab, ScriptedPeers, Setup, World, expect};
+use raft_harness::members::{add, remove};
+use raft_harness::messages::refused;
+use raft_harness::notation;
+use raft_harness::protocol::{Input, RaftNode};
+use raft_harness::world::{Lab, ScriptedPeers, Setup, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::scene::{expect_open, lead, leader};
@@ -90,7 +90,7 @@ fn a_member_that_waits_for_a_snapshot_cannot_take_over(run: &mut World) -> Outco
             (3, MessageType::MsgAppend) => Some(refused(3, 1, m.term, m.index, (0, 0))),
             (3, MessageType::MsgHeartbeat) => {
                 let kind = MessageType::MsgHeartbeatResponse;
-                Some(raft_suite::harness::messages::message(kind, 3, 1, m.term))
+                Some(raft_harness::messages::message(kind, 3, 1, m.term))
             }
             _ => peers.answer(m),
         })?;

@@ -1,10 +1,10 @@
 //! Transfers that overlap with other events.
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::members::add_learner;
-use raft_suite::harness::messages::{accepted, refused, vote};
-use raft_suite::harness::protocol::{Input, RaftNode, Role};
-use raft_suite::harness::world::{Lab, Setup, World, expect};
+use raft_harness::members::add_learner;
+use raft_harness::messages::{accepted, refused, vote};
+use raft_harness::protocol::{Input, RaftNode, Role};
+use raft_harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::scene::{expect_closed, expect_open, leader};

@@ -1,10 +1,10 @@
 //! Applying a change of one member, in either type of entry.
 
 use proto::eraftpb::ConfChangeTransition;
-use raft_suite::harness::members::{self, Change, add, add_learner, joint, remove};
-use raft_suite::harness::messages::{install, snapshot};
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::{Lab, Setup, World, expect};
+use raft_harness::members::{self, Change, add, add_learner, joint, remove};
+use raft_harness::messages::{install, snapshot};
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::joint_scene::expect_applied;

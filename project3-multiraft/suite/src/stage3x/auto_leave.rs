@@ -1,9 +1,9 @@
 //! Joint configurations that end automatically.
 
 use proto::eraftpb::ConfChangeTransition;
-use raft_suite::harness::members::{Change, add, at_once, is_joint, joint, leave, remove};
-use raft_suite::harness::protocol::{RaftNode, Role};
-use raft_suite::harness::world::{Lab, Net, Setup, World, expect};
+use raft_harness::members::{Change, add, at_once, is_joint, joint, leave, remove};
+use raft_harness::protocol::{RaftNode, Role};
+use raft_harness::world::{Lab, Net, Setup, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::joint_scene::{before_the_move, expect_changes, leader_of, the_move};
@@ -134,7 +134,7 @@ fn a_leader_of_the_old_half_hands_over_before_the_end(run: &mut World) -> Outcom
         !is_joint(&conf),
         "the old half still counts",
         why,
-        raft_suite::harness::members::show(&conf),
+        raft_harness::members::show(&conf),
     )?;
     net.expect_role(leader, Role::Leader, why)
 }

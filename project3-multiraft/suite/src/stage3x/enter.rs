@@ -1,12 +1,12 @@
 //! Entering a joint configuration.
 
 use proto::eraftpb::ConfChangeTransition;
-use raft_suite::harness::members::{
+use raft_harness::members::{
     Change, add, add_learner, at_once, at_once_until_told, joint, remove,
 };
-use raft_suite::harness::messages::accepted;
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::{Lab, Setup, World, expect};
+use raft_harness::messages::accepted;
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::joint_scene::{between, expect_applied, the_move};

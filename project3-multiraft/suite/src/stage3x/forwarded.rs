@@ -1,11 +1,11 @@
 //! Changes that a follower forwards to its leader.
 
 use proto::eraftpb::{ConfChangeTransition, Entry, EntryType};
-use raft_suite::harness::members::{Change, add, add_learner, at_once, joint, remove};
-use raft_suite::harness::messages::{accepted, entry};
-use raft_suite::harness::notation;
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::{Lab, World, expect};
+use raft_harness::members::{Change, add, add_learner, at_once, joint, remove};
+use raft_harness::messages::{accepted, entry};
+use raft_harness::notation;
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::{Lab, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::joint_scene::{expect_changes, joint_entry, lead_between, the_move};
@@ -89,7 +89,7 @@ fn a_joint_configuration_refuses_other_forwarded_changes(run: &mut World) -> Out
         expect_changes(&mut node, &[], why)?;
     }
     let (mut node, _) = lead_between(&lab, &[1, 4, 5], &[1, 2, 3])?;
-    let end = raft_suite::harness::members::leave();
+    let end = raft_harness::members::leave();
     node.deliver(&forward(2, 1, vec![joint_entry(&end)]).into())?;
     let why = "n1 leads the change from {n1 n2 n3} to {n1 n4 n5}, and n2 forwarded its end";
     expect_changes(&mut node, &[Change::Many(end)], why)

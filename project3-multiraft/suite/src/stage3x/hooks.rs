@@ -2,9 +2,9 @@
 
 use prost::Message as _;
 use proto::eraftpb::{ConfChangeSingle, ConfChangeV2};
-use raft_suite::harness::hooks::{Driver, Input, Seams, Setting, Tester};
-use raft_suite::harness::protocol::{self, Level};
-use raft_suite::harness::world::{Setup, expect};
+use raft_harness::hooks::{Driver, Input, Seams, Setting, Tester};
+use raft_harness::protocol::{self, Level};
+use raft_harness::world::{Setup, expect};
 use sim::failure::Outcome;
 
 use crate::stage3a::hooks::expect_failed_change;

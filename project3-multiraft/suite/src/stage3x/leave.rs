@@ -1,9 +1,9 @@
 //! Leaving a joint configuration.
 
-use raft_suite::harness::members::{add, add_learner, at_once, at_once_until_told, leave};
-use raft_suite::harness::messages::accepted;
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::{Lab, Setup, World, expect};
+use raft_harness::members::{add, add_learner, at_once, at_once_until_told, leave};
+use raft_harness::messages::accepted;
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::{Lab, Setup, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::joint_scene::{between, lead_between};

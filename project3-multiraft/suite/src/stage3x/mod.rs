@@ -17,7 +17,7 @@ mod quorum;
 mod remove_leader;
 mod storm;
 
-use raft_suite::harness::protocol::RaftNode;
+use raft_harness::protocol::RaftNode;
 use sim::harness::Test;
 
 /// Returns the tests in course order.

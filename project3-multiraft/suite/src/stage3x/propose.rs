@@ -1,10 +1,10 @@
 //! Proposing a change of several members.
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::members::{Change, add, at_once, conf_state, leave, remove};
-use raft_suite::harness::notation;
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::{Lab, World, expect};
+use raft_harness::members::{Change, add, at_once, conf_state, leave, remove};
+use raft_harness::notation;
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::{Lab, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::joint_scene::{before_the_move, expect_changes, the_move};
@@ -39,7 +39,7 @@ fn a_group_moves_in_one_change(run: &mut World) -> Outcome {
     net.beats(1)?;
     let why = "n1 leads the change from {n1 n2 n3} to {n1 n4 n5}";
     let both =
-        raft_suite::harness::members::changed_at_once(&conf_state([1, 2, 3], []), &the_move());
+        raft_harness::members::changed_at_once(&conf_state([1, 2, 3], []), &the_move());
     for id in 1..=5 {
         net.expect_conf(id, &both.clone().unwrap_or_default(), why)?;
     }
@@ -127,7 +127,7 @@ fn both_halves_survive_a_crash(run: &mut World) -> Outcome {
     net.campaign(4)?;
     let why =
         "all nodes restarted between {n1 n2 n3} and {n1 n4 n5}; n4 campaigned without n2 and n3";
-    let leads = net.status(4)?.role == raft_suite::harness::protocol::Role::Leader;
+    let leads = net.status(4)?.role == raft_harness::protocol::Role::Leader;
     expect::that(!leads, "the new half alone elects a leader", why, "n4 leads")?;
     net.heal();
     net.campaign(4)?;

@@ -1,9 +1,9 @@
 //! Majorities in a joint configuration: one of each half.
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::messages::{accepted, of_kind, vote};
-use raft_suite::harness::protocol::{Input, RaftNode, Role};
-use raft_suite::harness::world::{Lab, ScriptedPeers, World, expect};
+use raft_harness::messages::{accepted, of_kind, vote};
+use raft_harness::protocol::{Input, RaftNode, Role};
+use raft_harness::world::{Lab, ScriptedPeers, World, expect};
 use sim::failure::Outcome;
 
 use crate::harness::joint_scene::{between, lead_between, others};

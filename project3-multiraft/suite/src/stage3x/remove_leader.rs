@@ -1,8 +1,8 @@
 //! Changes that take away the leader's own vote.
 
-use raft_suite::harness::members::{add, add_learner, at_once_until_told, leave, remove};
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::{Lab, World};
+use raft_harness::members::{add, add_learner, at_once_until_told, leave, remove};
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::{Lab, World};
 use sim::failure::Outcome;
 
 use crate::harness::joint_scene::{before_the_move, expect_changes, leader_of};

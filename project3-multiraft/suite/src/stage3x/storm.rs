@@ -1,8 +1,8 @@
 //! Joint consensus with random faults.
 
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::World;
-use raft_suite::harness::world::chaos::{self, Plan};
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::World;
+use raft_harness::world::chaos::{self, Plan};
 use sim::failure::Outcome;
 
 holes::graded_tests!(RaftNode);

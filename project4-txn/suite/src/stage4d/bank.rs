@@ -1,8 +1,8 @@
 //! Transfers of money between accounts in several regions. All accounts begin with 0, so their sum
 //! must always be 0.
 
-use multiraft_suite::harness::store::config::StoreConfig;
-use multiraft_suite::harness::store::pd::{Pd, Unrest};
+use multiraft_harness::store::config::StoreConfig;
+use multiraft_harness::store::pd::{Pd, Unrest};
 use sim::cluster::dialect::Dialect;
 use sim::cluster::faults::Chaos;
 use sim::cluster::plan::Mix;

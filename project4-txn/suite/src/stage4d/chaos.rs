@@ -1,7 +1,7 @@
 //! Random transactions, with crashes, network faults, splits and membership changes.
 
-use multiraft_suite::harness::store::config::StoreConfig;
-use multiraft_suite::harness::store::pd::{Pd, Unrest};
+use multiraft_harness::store::config::StoreConfig;
+use multiraft_harness::store::pd::{Pd, Unrest};
 use sim::cluster::dialect::Dialect;
 use sim::cluster::faults::Chaos;
 use sim::cluster::plan::Mix;

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use multiraft_suite::harness::store::pd::{Goal, Pd};
+use multiraft_harness::store::pd::{Goal, Pd};
 use sim::cluster::faults::{Cut, Fault, Point, Who};
 use sim::cluster::protocol::{Cluster, NodeId, Role};
 use sim::cluster::setup::{MS, NetworkModel, SECOND, Setup};

@@ -5,9 +5,9 @@
 //! log at the first conflict (§5.3). The [`Fit`]s are the things that can happen. One message
 //! can show only one of them, so a question has two, which do not depend on each other.
 
-use raft_suite::harness::messages;
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::Lab;
+use raft_harness::messages;
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::Lab;
 use sim::failure::Outcome;
 use sim::harness::Run;
 use sim::link::Launch;

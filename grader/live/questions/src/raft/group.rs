@@ -20,9 +20,9 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::messages;
-use raft_suite::harness::protocol::{RaftNode, Role};
-use raft_suite::harness::world::{Lab, Setup};
+use raft_harness::messages;
+use raft_harness::protocol::{RaftNode, Role};
+use raft_harness::world::{Lab, Setup};
 use sim::failure::Outcome;
 use sim::harness::Run;
 use sim::link::Launch;

@@ -8,9 +8,9 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use raft_suite::harness::protocol::{RaftNode, Status};
-use raft_suite::harness::world::{Lab, Setup};
-use raft_suite::harness::{members, messages};
+use raft_harness::protocol::{RaftNode, Status};
+use raft_harness::world::{Lab, Setup};
+use raft_harness::{members, messages};
 use sim::failure::Outcome;
 use sim::harness::Run;
 use sim::link::Launch;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use multiraft::membership::Node;
 use multiraft::raftstore::{Budget, Config, Effect, Job, Store};
-use multiraft_suite::harness::store::config::first_region;
+use multiraft_harness::store::config::first_region;
 use proto::eraftpb::MessageType;
 use proto::metapb::Region;
 use proto::raft_cmdpb::RaftRequestHeader;

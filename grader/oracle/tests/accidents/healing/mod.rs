@@ -13,7 +13,7 @@ mod load;
 mod stores;
 
 use bytes::Bytes;
-use multiraft_suite::harness::store::pd::{Goal, boundary};
+use multiraft_harness::store::pd::{Goal, boundary};
 use proto::kvrpcpb::{
     GetRequest, GetResponse, PrewriteResponse, ScanLockRequest, ScanLockResponse, ScanRequest,
     ScanResponse,

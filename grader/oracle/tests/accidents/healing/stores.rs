@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use multiraft_suite::harness::store::pd::{Pd, boundary};
+use multiraft_harness::store::pd::{Pd, boundary};
 use prost::Message;
 use proto::kvrpcpb::{Context, RawGetRequest};
 use sim::cluster::dialect::{Answer, Dialect, MessageInfo};

@@ -17,7 +17,7 @@ use std::rc::Rc;
 
 use multiraft::raftstore::keys::encode;
 use multiraft::scheduler::{Change, Config, RegionInfo, is_voter};
-use multiraft_suite::harness::store::config::StoreConfig;
+use multiraft_harness::store::config::StoreConfig;
 use proto::eraftpb::ConfChangeType;
 use proto::metapb::Peer;
 use sim::cluster::faults::{Cut, Fault, Who};

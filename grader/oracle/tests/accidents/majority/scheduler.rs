@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use multiraft::scheduler::{Change, Cluster, Config, Millis, RegionInfo};
-use multiraft_suite::harness::store::config::first_region;
-use multiraft_suite::harness::store::messages::{FromScheduler, ToScheduler};
+use multiraft_harness::store::config::first_region;
+use multiraft_harness::store::messages::{FromScheduler, ToScheduler};
 use prost::Message as _;
 use proto::metapb::{self, Store};
 use proto::pdpb::{
@@ -14,7 +14,7 @@ use proto::pdpb::{
     RegionHeartbeatRequest, ReportBatchSplitRequest, RequestHeader, SplitRegionsRequest,
     StoreHeartbeatRequest, StoreStats,
 };
-use raftkv_suite::harness::dialect::RawDialect;
+use raftkv_harness::dialect::RawDialect;
 use sim::cluster::dialect::{Answer, Dialect, MessageInfo};
 use sim::cluster::protocol::{Channel, Micros, NodeId};
 use sim::cluster::setup::MS;

@@ -2,7 +2,7 @@
 //!
 //! Two test environments watch Raft. The simulator inspects whole stores after each event
 //! ([`Monitors`](super::Monitors)). The Raft suite drives bare nodes, and sees each Ready, message
-//! and disk write (`raft_suite::harness::monitor`). Both translate their observations into plain
+//! and disk write (`raft_harness::monitor`). Both translate their observations into plain
 //! indexes, terms and node ids, and pass them to the rules here. Each type covers one Raft group.
 //!
 //! | rule | implementation |

@@ -15,10 +15,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use proto::eraftpb::{ConfState, Message, MessageType as Type};
-use raft_suite::harness::messages::Packet;
-use raft_suite::harness::play::group::{Driver, Group};
-use raft_suite::harness::play::moves::{Fate, Move};
-use raft_suite::harness::protocol::Status;
+use raft_harness::messages::Packet;
+use raft_harness::play::group::{Driver, Group};
+use raft_harness::play::moves::{Fate, Move};
+use raft_harness::protocol::Status;
 
 use crate::arrivals::{Rank, Sentence};
 use crate::members::{self, Order};

@@ -4,9 +4,9 @@
 //! is told only if n1 is a candidate afterwards.
 
 use proto::eraftpb::{Message, MessageType as Type};
-use raft_suite::harness::play::group::Group;
-use raft_suite::harness::play::moves::Action;
-use raft_suite::harness::protocol::{Role, Status};
+use raft_harness::play::group::Group;
+use raft_harness::play::moves::Action;
+use raft_harness::protocol::{Role, Status};
 
 use super::{Before, receivers};
 use crate::arrivals::leader;

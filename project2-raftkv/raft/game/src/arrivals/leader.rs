@@ -3,8 +3,8 @@
 //! A commit is judged by the disks of the voters, and not by what the leader believes about them.
 
 use proto::eraftpb::{ConfState, Message, MessageType as Type};
-use raft_suite::harness::play::group::Group;
-use raft_suite::harness::protocol::{Role, Status};
+use raft_harness::play::group::Group;
+use raft_harness::protocol::{Role, Status};
 
 use super::{Arrival, Deed, Rank};
 use crate::words;

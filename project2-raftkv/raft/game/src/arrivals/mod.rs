@@ -22,8 +22,8 @@ mod options;
 mod votes;
 
 use proto::eraftpb::{ConfState, Message, MessageType as Type};
-use raft_suite::harness::play::group::Group;
-use raft_suite::harness::protocol::{Role, Status};
+use raft_harness::play::group::Group;
+use raft_harness::protocol::{Role, Status};
 
 use crate::witness::Votes;
 use crate::{members, words};

@@ -5,8 +5,8 @@
 //! and these sentences keep that from being called strange.
 
 use proto::eraftpb::{Message, MessageType as Type};
-use raft_suite::harness::members;
-use raft_suite::harness::protocol::Role;
+use raft_harness::members;
+use raft_harness::protocol::Role;
 
 use super::{Arrival, Deed, Rank};
 

@@ -1,7 +1,7 @@
 //! Tells of an election: a voter that is asked, and a candidate that is answered (section 5.2).
 
 use proto::eraftpb::{Message, MessageType as Type};
-use raft_suite::harness::protocol::Role;
+use raft_harness::protocol::Role;
 
 use super::{Arrival, Deed, Rank};
 

@@ -1,7 +1,7 @@
 //! Decides when a node answers an attempt, and what it says.
 
-use raft_suite::harness::play::group::Group;
-use raft_suite::harness::protocol::{Role, Status};
+use raft_harness::play::group::Group;
+use raft_harness::protocol::{Role, Status};
 
 use super::Clients;
 use super::attempt::{Attempt, Outcome, Receipt, Wish};

@@ -1,6 +1,6 @@
 //! One request of a client to one node, and the words for it.
 
-use raft_suite::harness::play::group::Obstacle;
+use raft_harness::play::group::Obstacle;
 use sim::history::{Op, OpResult};
 
 use super::machines::{Command, SEAT_END};

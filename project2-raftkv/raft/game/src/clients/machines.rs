@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
 use proto::eraftpb::{Entry, EntryType};
-use raft_suite::harness::play::group::Group;
+use raft_harness::play::group::Group;
 
 use crate::witness::Snapshot;
 

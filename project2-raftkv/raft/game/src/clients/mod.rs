@@ -17,9 +17,9 @@ mod answers;
 mod attempt;
 mod machines;
 
-use raft_suite::harness::play::group::Group;
-use raft_suite::harness::play::moves::{Action, Move};
-use raft_suite::harness::protocol::Status;
+use raft_harness::play::group::Group;
+use raft_harness::play::moves::{Action, Move};
+use raft_harness::protocol::Status;
 use sim::failure::Failure;
 use sim::history::{History, OpResult};
 use sim::linear;

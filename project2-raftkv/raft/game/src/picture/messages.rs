@@ -1,8 +1,8 @@
 //! Describes a message for the page, which shows as much of it as it has room for.
 
 use proto::eraftpb::{self, MessageType as Type};
-use raft_suite::harness::notation;
-use raft_suite::harness::play::moves::Kind;
+use raft_harness::notation;
+use raft_harness::play::moves::Kind;
 
 use super::entries;
 use super::types::{Message, MessageKind};

@@ -14,8 +14,8 @@ mod messages;
 mod offers;
 mod types;
 
-use raft_suite::harness::play::group::Group;
-use raft_suite::harness::protocol;
+use raft_harness::play::group::Group;
+use raft_harness::protocol;
 use sim::play::{Board, Cell, Row};
 use story::Offer;
 

@@ -3,9 +3,9 @@
 //! Every offered move is possible. Not every possible move is offered: one that would change
 //! nothing, such as `heal` without a cut link, gets no button.
 
-use raft_suite::harness::play::group::{Flight, Group};
-use raft_suite::harness::play::moves::{Action, Fate, Kind, Move, Setting};
-use raft_suite::harness::protocol::Role;
+use raft_harness::play::group::{Flight, Group};
+use raft_harness::play::moves::{Action, Fate, Kind, Move, Setting};
+use raft_harness::protocol::Role;
 use story::Offer;
 
 use crate::clients::{Attempt, Outcome};

@@ -3,6 +3,6 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    raft_suite::harness::notation::use_names_of_own_raft();
+    raft_harness::notation::use_names_of_own_raft();
     sim::harness::run_judge(raft_suite::tests())
 }

@@ -4,10 +4,10 @@
 //! the last change and the leader's first entry have got, and on the other entries of a message.
 
 use proto::eraftpb::{ConfChange, Entry, EntryType};
-use raft_suite::harness::cases::{Case, Check, Step, check_all, pairs_and_triples};
-use raft_suite::harness::members::{Change, add, add_learner, at_once, remove};
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::{Setup, World};
+use raft_harness::cases::{Case, Check, Step, check_all, pairs_and_triples};
+use raft_harness::members::{Change, add, add_learner, at_once, remove};
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::{Setup, World};
 use sim::failure::Outcome;
 
 use super::rules;

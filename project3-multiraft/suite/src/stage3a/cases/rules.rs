@@ -1,8 +1,8 @@
 //! The words of the contracts, as questions about the calls of a case.
 
 use proto::eraftpb::{ConfState, Entry, EntryType, MessageType};
-use raft_suite::harness::cases::{Call, Check, Event, History, State, awaited_snapshot};
-use raft_suite::harness::members::Change;
+use raft_harness::cases::{Call, Check, Event, History, State, awaited_snapshot};
+use raft_harness::members::Change;
 
 /// Returns the index of a leader's last entry that counts as a change. Its own first entry does.
 fn last_change(state: &State) -> u64 {

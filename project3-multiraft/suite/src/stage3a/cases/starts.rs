@@ -1,10 +1,10 @@
 //! The starts and the steps that the cases of several holes share.
 
 use proto::eraftpb::{Entry, Message};
-use raft_suite::harness::cases::{Case, Event, Step};
-use raft_suite::harness::members::{self, Change};
-use raft_suite::harness::messages::{append, entry, heartbeat, request_vote};
-use raft_suite::harness::world::Setup;
+use raft_harness::cases::{Case, Event, Step};
+use raft_harness::members::{self, Change};
+use raft_harness::messages::{append, entry, heartbeat, request_vote};
+use raft_harness::world::Setup;
 
 use crate::harness::scene::forward;
 

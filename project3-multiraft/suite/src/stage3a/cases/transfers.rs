@@ -5,11 +5,11 @@
 //! write ends each case, because the leader's answer shows whether it is handing over.
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::cases::{Case, Check, Event, Step, check_all, pairs_and_triples};
-use raft_suite::harness::members::{add, add_learner, remove};
-use raft_suite::harness::messages::heartbeat;
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::{Setup, World};
+use raft_harness::cases::{Case, Check, Event, Step, check_all, pairs_and_triples};
+use raft_harness::members::{add, add_learner, remove};
+use raft_harness::messages::heartbeat;
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::{Setup, World};
 use sim::failure::Outcome;
 
 use super::changes::{SIFTS, changes_of};

@@ -7,7 +7,7 @@ use prost::Message as _;
 use proto::metapb::Region;
 use proto::pdpb::{AskBatchSplitResponse, RegionHeartbeatResponse, SplitId, SplitRegion};
 use proto::raft_cmdpb::RaftCmdRequest;
-use raftkv_suite::harness::call_log::list;
+use raftkv_harness::call_log::list;
 use sim::cluster::protocol::Cluster;
 use sim::failure::Outcome;
 use sim::harness::Run;

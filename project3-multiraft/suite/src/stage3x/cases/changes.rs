@@ -4,11 +4,11 @@
 //! transition, on how far the last change has got, and on the voters that could take over.
 
 use proto::eraftpb::{ConfChange, ConfChangeTransition, ConfChangeV2, Entry, MessageType};
-use raft_suite::harness::cases::{Call, Case, Check, Event, Step, check_all, pairs_and_triples};
-use raft_suite::harness::members::{self, Change, add, add_learner, at_once, at_once_until_told};
-use raft_suite::harness::members::{joint, leave, remove};
-use raft_suite::harness::protocol::RaftNode;
-use raft_suite::harness::world::{Setup, World};
+use raft_harness::cases::{Call, Case, Check, Event, Step, check_all, pairs_and_triples};
+use raft_harness::members::{self, Change, add, add_learner, at_once, at_once_until_told};
+use raft_harness::members::{joint, leave, remove};
+use raft_harness::protocol::RaftNode;
+use raft_harness::world::{Setup, World};
 use sim::failure::Outcome;
 
 use crate::harness::joint_scene::{between, joint_entry};

@@ -1,9 +1,9 @@
-//! The contracts of this stage on every small case; see [`raft_suite::harness::cases`].
+//! The contracts of this stage on every small case; see [`raft_harness::cases`].
 
 mod changes;
 mod quorum;
 
-use raft_suite::harness::protocol::RaftNode;
+use raft_harness::protocol::RaftNode;
 use sim::harness::Test;
 
 pub(super) fn tests() -> Vec<Test<RaftNode>> {

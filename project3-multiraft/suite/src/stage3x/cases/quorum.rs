@@ -4,10 +4,10 @@
 //! order.
 
 use proto::eraftpb::MessageType;
-use raft_suite::harness::cases::{Call, Case, Check, Event, History, Step, check_all};
-use raft_suite::harness::messages::vote;
-use raft_suite::harness::protocol::{RaftNode, Role};
-use raft_suite::harness::world::World;
+use raft_harness::cases::{Call, Case, Check, Event, History, Step, check_all};
+use raft_harness::messages::vote;
+use raft_harness::protocol::{RaftNode, Role};
+use raft_harness::world::World;
 use sim::failure::Outcome;
 
 use crate::harness::joint_scene::between;

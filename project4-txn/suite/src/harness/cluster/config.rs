@@ -1,6 +1,6 @@
 //! Configuration of the simulated worlds.
 
-use multiraft_suite::harness::store::config::StoreConfig;
+use multiraft_harness::store::config::StoreConfig;
 use serde::{Deserialize, Serialize};
 use sim::cluster::protocol::NodeId;
 use sim::cluster::setup::{ClientRules, SECOND, Setup};

@@ -4,9 +4,9 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use multiraft_suite::harness::store::dialect::ManyRegions;
-use multiraft_suite::harness::store::messages::SCHEDULER;
-use multiraft_suite::harness::store::pd::Pd;
+use multiraft_harness::store::dialect::ManyRegions;
+use multiraft_harness::store::messages::SCHEDULER;
+use multiraft_harness::store::pd::Pd;
 use prost::Message as _;
 use sim::cluster::dialect::{Answer, Dialect, MessageInfo};
 use sim::cluster::protocol::{Channel, Micros, NodeId};

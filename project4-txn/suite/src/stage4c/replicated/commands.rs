@@ -4,7 +4,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use multiraft_suite::harness::store::pd::{Goal, Pd};
+use multiraft_harness::store::pd::{Goal, Pd};
 use prost::Message;
 use proto::errorpb;
 use proto::kvrpcpb::{Context, RawGetRequest};
