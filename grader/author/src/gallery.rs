@@ -2,11 +2,11 @@
 //! famous failure in a real run of a test on the reference, with or without a planted bug of the
 //! zoo.
 
-use std::env::consts::EXE_EXTENSION;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result};
+use grader::grading::view::chromium;
 use grader::grading::report::paint::Paint;
 use grader::grading::report::progress::Progress;
 use grader::grading::verdict::Status;
@@ -173,12 +173,4 @@ fn photograph(program: &Path, page: &Path, picture: &Picture) -> Result<String> 
         return Ok(format!(" (no picture: Chromium ended with {status})"));
     }
     Ok(Paint::detect(true).line_with_path(", ", &image, "").trim_end().to_owned())
-}
-
-fn chromium() -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    let names = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
-    std::env::split_paths(&path)
-        .flat_map(|folder| names.map(|name| folder.join(name).with_extension(EXE_EXTENSION)))
-        .find(|program| program.is_file())
 }

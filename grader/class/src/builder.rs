@@ -429,20 +429,16 @@ fn output(command: &mut Command, folder: &Path) -> Result<String> {
 /// files that only their owner can read, and builds in the sandbox run as another user.
 fn open_to_all(folder: &Path) -> Result<()> {
     use std::os::unix::fs::PermissionsExt;
-    let Ok(listed) = fs::read_dir(folder) else { return Ok(()) };
-    for entry in listed {
+    if !folder.is_dir() {
+        return Ok(());
+    }
+    for entry in walkdir::WalkDir::new(folder).min_depth(1) {
         let entry = entry.with_context(|| format!("cannot list {}", folder.display()))?;
-        let path = entry.path();
-        // Check the link itself, not its target.
-        let about = fs::symlink_metadata(&path)
-            .with_context(|| format!("cannot read the metadata of {}", path.display()))?;
-        if about.is_dir() {
-            open_to_all(&path)?;
-        }
+        let (path, about) = (entry.path(), entry.metadata()?);
         let mode = about.permissions().mode();
         let open = mode | if about.is_dir() { 0o055 } else { 0o044 };
         if !about.is_symlink() && mode != open {
-            fs::set_permissions(&path, fs::Permissions::from_mode(open)).with_context(|| {
+            fs::set_permissions(path, fs::Permissions::from_mode(open)).with_context(|| {
                 format!("{} cannot be made readable for all users", path.display())
             })?;
         }

@@ -12,6 +12,7 @@ use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use walkdir::WalkDir;
 use anyhow::{Context, Result};
 use grader::model::tree::{self, Files};
 
@@ -58,24 +59,20 @@ pub fn copy(from: &Path, to: &Path, owner: Option<u32>) -> Result<()> {
         .with_context(|| format!("{} cannot be copied to {}", from.display(), to.display()))
 }
 
-fn copy_below(from: &Path, to: &Path, owner: Option<u32>) -> std::io::Result<()> {
-    fs::create_dir_all(to)?;
-    chown(to, owner, owner)?;
-    for entry in fs::read_dir(from)? {
+fn copy_below(from: &Path, to: &Path, owner: Option<u32>) -> Result<()> {
+    for entry in WalkDir::new(from) {
         let entry = entry?;
-        let kind = entry.file_type()?;
-        if !(kind.is_dir() || kind.is_file()) {
+        let target = to.join(entry.path().strip_prefix(from)?);
+        if entry.depth() == 0 || entry.file_type().is_dir() {
+            fs::create_dir_all(&target)?;
+        } else if entry.file_type().is_file() {
+            fs::copy(entry.path(), &target)?;
+            let time = entry.metadata()?.modified()?;
+            File::open(&target)?.set_times(FileTimes::new().set_modified(time))?;
+        } else {
             continue;
         }
-        let target = to.join(entry.file_name());
-        if kind.is_dir() {
-            copy_below(&entry.path(), &target, owner)?;
-            continue;
-        }
-        fs::copy(entry.path(), &target)?;
-        let time = entry.metadata()?.modified()?;
-        // Change the owner last, because afterwards the grader may no longer change the file.
-        File::open(&target)?.set_times(FileTimes::new().set_modified(time))?;
+        // Change the owner last, because afterwards the grader may no longer change a file.
         chown(&target, owner, owner)?;
     }
     Ok(())

@@ -6,7 +6,7 @@
 //! process.
 
 use std::io::{BufRead, BufReader, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
@@ -26,19 +26,6 @@ pub struct Browser {
     next: u64,
     session: String,
     _profile: TempDir,
-}
-
-/// Returns the path of Chromium: the value of `TINYKV_CHROMIUM`, or the first known name on the
-/// PATH.
-pub fn chromium() -> Option<PathBuf> {
-    if let Some(named) = std::env::var_os("TINYKV_CHROMIUM") {
-        return Some(PathBuf::from(named));
-    }
-    let path = std::env::var_os("PATH")?;
-    let names = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
-    std::env::split_paths(&path)
-        .flat_map(|folder| names.map(|name| folder.join(name)))
-        .find(|program| program.is_file())
 }
 
 impl Browser {

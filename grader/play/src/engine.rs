@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
+use grader::model::holes::stage_of;
 use grader::grading::cargo_build::{self, Wanted};
 use grader::grading::report::paint::Paint;
 use grader::grading::report::progress::Progress;
@@ -176,7 +177,7 @@ impl Engine {
             let is_replaced = is_on_track && spot.file.starts_with(track::CORE_SOURCES);
             if !is_replaced {
                 // An id begins with its stage, as in `3B.destroy`.
-                stages.extend(id.split('.').next());
+                stages.extend([stage_of(id)]);
             }
         }
         stages

@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use walkdir::{DirEntry, WalkDir};
 use anyhow::{Context, Result, ensure};
 use grader::cli::say;
 use sim::play::{MAX_BYTES, Request};
@@ -114,19 +115,13 @@ fn has_extension(file: &Path, wanted: &str) -> bool {
 /// Lists the files in a folder and below it, sorted.
 pub fn files_in(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    let cannot_list = || format!("cannot list {}", folder.display());
-    for entry in fs::read_dir(folder).with_context(cannot_list)? {
-        let entry = entry?;
-        // Editors and macOS put hidden copies beside a file.
-        if entry.file_name().to_string_lossy().starts_with('.') {
-            continue;
-        }
-        if entry.file_type()?.is_dir() {
-            files.extend(files_in(&entry.path())?);
-        } else {
-            files.push(entry.path());
+    // Editors and macOS put hidden copies beside a file.
+    let is_visible = |entry: &DirEntry| !entry.file_name().to_string_lossy().starts_with('.');
+    for entry in WalkDir::new(folder).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_visible) {
+        let entry = entry.with_context(|| format!("cannot list {}", folder.display()))?;
+        if !entry.file_type().is_dir() {
+            files.push(entry.into_path());
         }
     }
-    files.sort();
     Ok(files)
 }

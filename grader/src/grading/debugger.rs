@@ -119,10 +119,11 @@ fn lldb_skips(cases: u64) -> String {
     format!("breakpoint set --func-regex {CASE_BEGINS} --ignore-count {cases}")
 }
 
-/// Returns a path as one word for this system's shells.
-pub(crate) fn quoted(path: &Path) -> String {
-    let text = path.display().to_string();
-    if text.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c) || c == MAIN_SEPARATOR) {
+/// Returns a path or an argument as one word for this system's shells.
+pub fn quoted(word: impl AsRef<Path>) -> String {
+    let text = word.as_ref().display().to_string();
+    let is_plain = |c: char| c.is_alphanumeric() || "/._-".contains(c) || c == MAIN_SEPARATOR;
+    if !text.is_empty() && text.chars().all(is_plain) {
         text
     } else if cfg!(windows) {
         // A path on Windows cannot contain this quotation mark.

@@ -21,7 +21,7 @@ use std::path::PathBuf;
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
-use crate::grading::report::explain::wrap;
+use crate::grading::report::fit::wrap;
 use crate::grading::report::paint::Paint;
 use crate::grading::report::{Report, StageReport, Standing};
 use crate::model::base::BASE;

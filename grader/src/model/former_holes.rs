@@ -6,6 +6,7 @@
 
 use anyhow::{Result, bail};
 
+use crate::model::tree;
 use crate::model::workspace::Workspace;
 
 
@@ -32,7 +33,7 @@ pub struct FormerHole {
 /// A line has fewer than three words.
 pub fn read(workspace: &Workspace) -> Result<Vec<FormerHole>> {
     let list = workspace.read(LIST).unwrap_or_default();
-    let lines = list.lines().map(str::trim).filter(|l| !l.is_empty() && !l.starts_with('#'));
+    let lines = tree::entries(&list);
     let parse = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
         [id, file, function, ref tests @ ..] => {
             let moved_tests = tests.iter().map(|&name| name.into()).collect();

@@ -46,7 +46,7 @@ impl Given {
     pub fn of(workspace: &Workspace, course: &Course) -> Self {
         let all: BTreeSet<String> = course.stages.iter().flat_map(|s| s.given.clone()).collect();
         let Ok(list) = workspace.read(FIXED) else { return Given { fixed: all.clone(), all } };
-        let paths = list.lines().map(str::trim).filter(|l| !l.is_empty() && !l.starts_with('#'));
+        let paths = tree::entries(&list);
         Given { all, fixed: paths.map(str::to_owned).collect() }
     }
 

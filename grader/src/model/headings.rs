@@ -4,9 +4,7 @@
 //! Its preview shows no anchors either. So a terminal gets the page and the heading to look for.
 //! Reports, saved state and pipes keep the anchor.
 
-use std::collections::BTreeMap;
-
-use crate::model::steps::anchor;
+use crate::model::markdown::{self, Heading};
 
 /// Rewrites the link in each line `read` as `PAGE.md, "HEADING"`. A link whose heading cannot be
 /// found stays as it is. `read` returns the text of a file, given its path from the root.
@@ -33,32 +31,21 @@ fn read_link(line: &str) -> Option<&str> {
 /// heading above it.
 fn find(page: &str, wanted: &str) -> Option<String> {
     let tag = format!("<a id=\"{wanted}\"");
-    let mut uses: BTreeMap<String, usize> = BTreeMap::new();
     let mut heading = None;
     let mut is_after_tag = false;
-    let mut is_in_code = false;
-    for line in page.trim_start_matches('\u{feff}').lines().map(str::trim_end) {
-        is_in_code ^= line.trim_start().starts_with("```");
-        is_after_tag |= !is_in_code && line.contains(&tag);
-        if let Some(title) = title_of(line).filter(|_| !is_in_code) {
+    for line in markdown::lines(page.trim_start_matches('\u{feff}')) {
+        let text = line.text.trim_end();
+        is_after_tag |= !line.is_code && text.contains(&tag);
+        if let Some(Heading { title, anchor, .. }) = line.heading {
             heading = Some(title);
-            // mdBook and GitHub number the headings that repeat an earlier one.
-            let name = anchor(title);
-            let earlier = uses.entry(name.clone()).or_default();
-            let name = if *earlier == 0 { name } else { format!("{name}-{earlier}") };
-            *earlier += 1;
-            if is_after_tag || name == wanted {
+            if is_after_tag || anchor == wanted {
                 return Some(as_shown(title));
             }
-        } else if is_after_tag && !line.is_empty() && !line.starts_with("<a id=") {
+        } else if is_after_tag && !text.is_empty() && !text.starts_with("<a id=") {
             break;
         }
     }
     heading.filter(|_| is_after_tag).map(as_shown)
-}
-
-fn title_of(line: &str) -> Option<&str> {
-    line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' ')
 }
 
 /// Removes the markup of a heading, and any character that would control the terminal.

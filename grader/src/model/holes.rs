@@ -19,6 +19,11 @@ use crate::model::{track, tree};
 
 pub use super::hole_calls::calls;
 
+/// Returns the stage in a hole's id: `2AB` for `2AB.append`.
+pub fn stage_of(hole: &str) -> &str {
+    hole.split_once('.').map_or(hole, |(stage, _)| stage)
+}
+
 /// A place in a source file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Spot {

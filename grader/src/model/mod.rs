@@ -11,7 +11,8 @@
 //! [`workspace`] finds files and packages, and [`build_folders`] finds cargo's output. [`base`]
 //! stores a starter's original files, and [`given`] decides which of a student's files count.
 //! [`tree`] copies files, [`manifest`] edits manifests, and [`suggest`] corrects misspelled names.
-//! [`language`] finds the Chinese twins of the book's pages, and [`headings`] the heading of a link.
+//! [`language`] finds the Chinese twins of the book's pages. [`markdown`] reads a page, and
+//! [`headings`] finds the heading of a link.
 
 pub mod base;
 pub mod build_folders;
@@ -27,11 +28,12 @@ pub mod guesses;
 pub mod guides;
 pub mod handed_in;
 pub mod headings;
-mod hole_calls;
+pub mod hole_calls;
 pub mod holes;
 pub mod included;
 pub mod language;
 pub mod manifest;
+pub mod markdown;
 pub mod markers;
 pub(crate) mod outline;
 pub mod private_files;

@@ -49,7 +49,7 @@ impl Moves {
     /// A line does not have two paths.
     pub fn read(workspace: &Workspace) -> Result<Self> {
         let list = workspace.read(MOVED).unwrap_or_default();
-        let lines = list.lines().map(str::trim).filter(|l| !l.is_empty() && !l.starts_with('#'));
+        let lines = tree::entries(&list);
         let parse = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
             [from, to] => Ok((from.to_owned(), to.to_owned())),
             _ => bail!("{MOVED} has the line `{line}`; write the old path and the new one"),

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 
 use crate::model::course::Course;
+use crate::model::markdown::{self, Heading};
 use crate::model::workspace::Workspace;
 
 /// One step of a chapter.
@@ -30,27 +31,23 @@ pub struct Step {
 /// Returns the steps in the `text` of a chapter. Their links lead to `file`.
 pub fn parse(file: &str, text: &str) -> Vec<Step> {
     let mut steps: Vec<Step> = Vec::new();
-    let (mut in_code, mut in_step) = (false, false);
-    for (line, content) in (1..).zip(text.lines()) {
-        in_code ^= content.trim_start().starts_with("```");
-        if in_code {
-            continue;
-        }
-        if let Some(heading) = content.strip_prefix("## ").or_else(|| content.strip_prefix("# ")) {
-            let step = begin(file, heading, line);
+    let mut in_step = false;
+    for (number, line) in (1..).zip(markdown::lines(text)).filter(|(_, line)| !line.is_code) {
+        if let Some(heading) = line.heading.filter(|heading| heading.level <= 2) {
+            let step = begin(file, &heading, number);
             in_step = step.is_some();
             steps.extend(step);
         } else if in_step && let Some(step) = steps.last_mut() {
-            step.rows.extend(first_cell(content).map(str::to_owned));
+            step.rows.extend(first_cell(line.text).map(str::to_owned));
         }
     }
     steps
 }
 
-fn begin(file: &str, heading: &str, line: usize) -> Option<Step> {
-    let (number, title) = heading.strip_prefix("Step ")?.split_once(": ")?;
+fn begin(file: &str, heading: &Heading<'_>, line: usize) -> Option<Step> {
+    let (number, title) = heading.title.strip_prefix("Step ")?.split_once(": ")?;
     let title = title.split("{#").next()?.trim().to_owned();
-    let link = format!("{file}#{}", anchor(heading));
+    let link = format!("{file}#{}", heading.anchor);
     Some(Step { number: number.parse().ok()?, title, line, link, rows: Vec::new() })
 }
 
@@ -72,28 +69,4 @@ pub(crate) fn by_hole(workspace: &Workspace, course: &Course) -> BTreeMap<String
         }
     }
     found
-}
-
-/// Returns the anchor of a heading, given without its `#` signs. The rules are those of mdBook and
-/// GitHub, for a heading that a page has only once.
-pub fn anchor(heading: &str) -> String {
-    if let Some((_, id)) = heading.rsplit_once("{#") {
-        return id.trim_end().trim_end_matches('}').to_owned();
-    }
-    let mut slug = String::new();
-    let mut in_target = false;
-    let mut before = ' ';
-    for c in heading.trim().chars() {
-        // Only the text of a link becomes part of the anchor.
-        match (before, c) {
-            (']', '(') => in_target = true,
-            (_, ')') if in_target => in_target = false,
-            _ if in_target => {}
-            _ if c.is_alphanumeric() || c == '_' || c == '-' => slug.extend(c.to_lowercase()),
-            _ if c.is_whitespace() => slug.push('-'),
-            _ => {}
-        }
-        before = c;
-    }
-    slug
 }

@@ -16,6 +16,7 @@ use std::fs;
 use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 
+use crate::model::holes::stage_of;
 use crate::model::course::{Course, Hole, Stage, Test};
 use crate::model::manifest;
 use crate::model::tree::{self, Files};
@@ -137,7 +138,7 @@ pub fn is_in(sources: &Files) -> Option<bool> {
 
 /// Returns true for the id of a hole or a rule in a stage that the track replaces.
 pub fn replaces(id: &str) -> bool {
-    id.split('.').next().is_some_and(|stage| STAGES.contains(&stage))
+    STAGES.contains(&stage_of(id))
 }
 
 /// Returns true for a rule of the track, and false for a hole.

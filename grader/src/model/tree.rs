@@ -122,6 +122,11 @@ pub fn leave_out_authors_parts(files: &mut Files) -> Result<()> {
     track::leave_out(files)
 }
 
+/// Returns the lines of a list file, without its blank lines and comments.
+pub(crate) fn entries(list: &str) -> impl Iterator<Item = &str> {
+    list.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'))
+}
+
 /// Checks that a folder is empty or does not exist yet.
 ///
 /// # Errors

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
+use grader::model::holes::stage_of;
 use grader::model::cut::Cut;
 use grader::model::markers;
 use grader::generate::packages::{cut_package, starter_sources};
@@ -330,7 +331,7 @@ impl Reading {
 
 /// Names the stages of these holes.
 fn stages_of(course: &Course, holes: &BTreeSet<String>) -> String {
-    let has_one = |stage: &&str| holes.iter().any(|hole| hole.split('.').next() == Some(stage));
+    let has_one = |stage: &&str| holes.iter().any(|hole| stage_of(hole) == *stage);
     let stages = course.stages.iter().map(|stage| stage.id.as_str());
     name_stages(&Vec::from_iter(stages.filter(has_one)))
 }

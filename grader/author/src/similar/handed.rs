@@ -11,6 +11,7 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
+use grader::model::holes::stage_of;
 use grader::model::cut::Cut;
 use grader::generate::packages::cut_package;
 use grader::model::course::{Course, Stage};
@@ -92,7 +93,7 @@ impl Handed {
             let after = &course.stages[start..];
             let before = solved(course, &after[0].id)?;
             let mut code =
-                solving(&|id| before.iter().any(|s| id.split('.').next() == Some(&s.id)))?;
+                solving(&|id| before.iter().any(|s| stage_of(id) == s.id))?;
             // No checkpoint solves only a part of the track's Raft.
             if after.iter().any(|stage| track::replaces(&stage.id)) {
                 code.retain(|path, _| !path.starts_with(track::OWN_SOURCES));

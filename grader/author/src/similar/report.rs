@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use anyhow::Result;
-use grader::grading::report::explain::wrap;
+use grader::grading::report::fit::wrap;
 use grader::grading::report::paint::Paint;
 use grader::model::private_files;
 use grader::student::list::count;

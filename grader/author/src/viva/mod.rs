@@ -36,7 +36,7 @@ use grader::model::cut::{self, Function};
 use grader::generate::submission;
 use grader::grading::cargo_build;
 use grader::grading::grade::{Options, Programs, runner, wanted};
-use grader::grading::report::explain::wrap;
+use grader::grading::report::fit::wrap;
 use grader::grading::report::paint::Paint;
 use grader::grading::report::progress::Progress;
 use grader::grading::run::Runner;

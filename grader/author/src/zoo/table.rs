@@ -1,7 +1,7 @@
 //! Reports the results of the zoo.
 
 use anyhow::{Context, Result};
-use grader::grading::report::explain::wrap;
+use grader::grading::report::fit::wrap;
 use grader::grading::report::paint::Paint;
 use grader::grading::report::table::seconds;
 use grader::student::list::count;

@@ -1,6 +1,7 @@
 //! Renders web pages: one for the class, and one for each submission. Each page is a single file
 //! without scripts, so it can be sent by mail, archived, and opened years later.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use grader::grading::verdict::Status;
 
 use super::histogram;
@@ -306,15 +307,7 @@ fn students(scores: &[Score], overview: &Overview<'_>, column: Option<&Column>) 
 /// Renders a link to a submission's page. The name may contain any character that a file name can
 /// have.
 fn link(id: &str) -> String {
-    let path: String = id
-        .bytes()
-        .map(|b| {
-            if b.is_ascii_alphanumeric() || b"-_.".contains(&b) {
-                char::from(b).to_string()
-            } else {
-                format!("%{b:02X}")
-            }
-        })
-        .collect();
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+    let path = utf8_percent_encode(id, RESERVED);
     format!("<a href=\"submissions/{path}/index.html\">{}</a>", text(id))
 }

@@ -4,7 +4,8 @@
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
-use interop::browser::{Browser, chromium};
+use grader::grading::view::chromium;
+use interop::browser::Browser;
 use interop::cluster::metrics;
 use interop::process::Process;
 use interop::wait::block_until;

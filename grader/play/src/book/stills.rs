@@ -38,7 +38,7 @@ use tempfile::TempDir;
 use super::cover;
 use super::motif::{IMAGES, Motif, RECORDS};
 use super::player::{named_files, read_examples, read_tours};
-use crate::browser::{self, Browser};
+use crate::browser::Browser;
 use crate::page;
 use crate::reference::{self, Reference};
 
@@ -230,7 +230,7 @@ impl Easel {
 
 /// Starts Chromium with the light theme, and without animations.
 pub fn start_browser(width: u32, height: u32) -> Result<Browser> {
-    let chromium = browser::chromium().context(
+    let chromium = grader::grading::view::chromium().context(
         "the stills need Chromium, which is not on the PATH\n\
          Install it, or name its program in TINYKV_CHROMIUM.",
     )?;

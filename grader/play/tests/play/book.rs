@@ -11,7 +11,7 @@ use story::Kind;
 #[cfg(unix)]
 use tempfile::TempDir;
 
-use crate::browser::{self, Browser};
+use crate::browser::Browser;
 use crate::page::Page;
 use crate::puzzles::{self, read, root};
 use crate::{exam, skip};
@@ -25,7 +25,7 @@ const CROWD: &str = "nodes 5;timeout n1;run;propose n1;run;cut n4 n5;hold n3;pro
 
 impl Page {
     pub fn of_book() -> Page {
-        Page(Browser::start(&browser::chromium().expect("Chromium is installed"), 1280, 720))
+        Page(Browser::start(&grader::grading::view::chromium().expect("Chromium is installed"), 1280, 720))
     }
 
     pub fn visit(&mut self, page: &str) {

@@ -121,7 +121,7 @@ fn the_server_refuses_other_hosts_and_origins() {
 
 #[test]
 fn figure_8_is_played_by_clicks_and_continued_by_keys() {
-    let Some(chromium) = browser::chromium() else {
+    let Some(chromium) = grader::grading::view::chromium() else {
         return skip::skip("there is no chromium on the PATH (or TINYKV_CHROMIUM)");
     };
     let (server, mut page) = (Server::start(), Page(Browser::start(&chromium, 1280, 720)));

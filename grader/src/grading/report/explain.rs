@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 
+use super::fit::wrap;
 use super::paint::Paint;
 use super::{Report, StageReport, Standing, TestReport, fit};
 use crate::grading::verdict::{Status, World};
@@ -436,23 +437,4 @@ fn when(test: &TestReport) -> String {
         parts.push(format!("after {}", count(inputs, "input")));
     }
     parts.join(", ")
-}
-
-/// Breaks a line at spaces. Words longer than the width stay whole, so that commands can be copied.
-pub fn wrap(line: &str, width: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    let mut used = 0;
-    // Leading spaces align the facts, so each word keeps the space after it.
-    for word in line.split_inclusive(' ') {
-        let length = word.trim_end().chars().count();
-        if used > 0 && used + length > width {
-            lines.push(String::new());
-            used = 0;
-        }
-        if let Some(last) = lines.last_mut() {
-            last.push_str(word);
-        }
-        used += word.chars().count();
-    }
-    lines.iter().map(|l| l.trim_end().to_owned()).collect()
 }

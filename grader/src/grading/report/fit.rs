@@ -65,17 +65,27 @@ pub(crate) fn hanging(line: &str, columns: usize) -> String {
     let after_label = plain.trim().split_once("  ").map(|(_, text)| text.trim_start());
     let margin = after_label.map(|text| width(plain.trim_end()) - width(text));
     let margin = margin.filter(|margin| *margin <= MAX_LABEL_COLUMNS).unwrap_or(indent(&plain));
+    fill(words(line).iter().map(String::as_str), columns, margin)
+}
 
+/// Breaks a line at any space. A word that is longer than a line stays whole, so that it can be copied.
+pub fn wrap(line: &str, columns: usize) -> Vec<String> {
+    let wrapped = fill(line.split_inclusive(' '), columns, 0);
+    wrapped.trim_end().split('\n').map(str::to_owned).collect()
+}
+
+/// Joins words, each with the space after it, into lines. All but the first begin after `margin`.
+fn fill<'a>(words: impl Iterator<Item = &'a str>, columns: usize, margin: usize) -> String {
     let mut wrapped = String::new();
     let mut used = 0;
-    for word in words(line) {
+    for word in words {
         if used > margin && !word.trim().is_empty() && used + width(word.trim_end()) > columns {
             wrapped.truncate(wrapped.trim_end().len());
             wrapped += &format!("\n{:margin$}", "");
             used = margin;
         }
-        used += width(&word);
-        wrapped += &word;
+        used += width(word);
+        wrapped += word;
     }
     wrapped
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::explain::wrap;
+use super::fit::wrap;
 use super::paint::Paint;
 use super::{Report, StageReport, Standing, fit};
 use crate::grading::verdict::Status;

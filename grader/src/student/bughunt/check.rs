@@ -5,7 +5,7 @@ use sim_base::harness::former_names;
 
 use super::Sealed;
 use crate::grading::grade::{self, Options};
-use crate::grading::report::explain::wrap;
+use crate::grading::report::fit::wrap;
 use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;
 use crate::grading::verdict::Status;

@@ -9,7 +9,7 @@ use crate::generate::bugs::{self, Bug};
 use crate::model::markers;
 use crate::grading::cargo_build;
 use crate::grading::grade::{Options, Programs, runner, seeds, wanted};
-use crate::grading::report::explain::wrap;
+use crate::grading::report::fit::wrap;
 use crate::grading::report::progress::Progress;
 use crate::grading::run::Job;
 use crate::grading::verdict::{Outcome, Status};

@@ -21,6 +21,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
+use crate::model::holes::stage_of;
 use crate::grading::cargo_build;
 use crate::grading::report::paint::{Paint, say};
 use crate::grading::report::progress::Progress;
@@ -109,7 +110,7 @@ impl Reach {
         let open = |system: &System| {
             let in_stage = |stage| holes.unwritten().find(|(id, _)| id.starts_with(stage));
             let (hole, _) = system.needs.iter().copied().find_map(in_stage)?;
-            hole.split('.').next().map(str::to_owned)
+            Some(stage_of(hole).to_owned())
         };
         let written = SYSTEMS.iter().take_while(|system| open(system).is_none()).count();
         Ok(Reach { written, open: SYSTEMS.get(written).and_then(open) })

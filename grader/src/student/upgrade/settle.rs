@@ -9,6 +9,7 @@ use std::fs;
 
 use anyhow::{Context, Result};
 
+use crate::model::holes::stage_of;
 use crate::model::base::{BASE, Base};
 use crate::model::course::Course;
 use crate::model::holes::calls;
@@ -111,5 +112,5 @@ fn name_for_copy(workspace: &Workspace, file: &str) -> String {
 
 /// Returns the position of a hole's stage. The hole may be a former one.
 fn stage_of(course: &Course, hole: &str) -> Option<usize> {
-    course.stages.iter().position(|stage| hole.split('.').next() == Some(&stage.id))
+    course.stages.iter().position(|stage| stage_of(hole) == stage.id)
 }

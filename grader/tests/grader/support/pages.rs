@@ -6,7 +6,8 @@ use std::panic::catch_unwind;
 use sim_base::skip::skip;
 
 use super::scratch;
-use crate::browser::{Browser, chromium};
+use grader::grading::view::chromium;
+use crate::browser::Browser;
 
 /// Starts a browser with a page of this size. Returns `None` if the test is skipped instead.
 pub fn browser(width: u32, height: u32) -> Option<Browser> {

@@ -9,7 +9,7 @@ mod trial;
 use std::collections::BTreeSet;
 
 use anyhow::Result;
-use grader::grading::report::explain::wrap;
+use grader::grading::report::fit::wrap;
 use grader::model::course::Course;
 use grader::model::holes::{Complaint, Spot};
 use grader::model::tree::{self, Files};

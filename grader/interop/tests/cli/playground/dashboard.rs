@@ -1,6 +1,7 @@
 //! Tests the dashboard: what a browser shows, and which requests may change something.
 
-use interop::browser::{Browser, chromium};
+use grader::grading::view::chromium;
+use interop::browser::Browser;
 use interop::wait::block_until;
 
 use super::running::{Playground, http};

@@ -3,7 +3,8 @@
 use std::process::Command;
 
 use interop::binary;
-use interop::browser::{Browser, chromium};
+use grader::grading::view::chromium;
+use interop::browser::Browser;
 use serde_json::json;
 
 use super::dashboard::{card, click_in_read_back, read_back_line};

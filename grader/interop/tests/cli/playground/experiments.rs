@@ -1,6 +1,7 @@
 //! No sequence of commands and restarts breaks a playground.
 
-use interop::browser::{Browser, chromium};
+use grader::grading::view::chromium;
+use interop::browser::Browser;
 use interop::process::Signal;
 use interop::wait::block_until;
 use sim_base::rng::Rng;

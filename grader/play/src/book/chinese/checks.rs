@@ -7,6 +7,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use grader::model::markdown;
+
 use super::sections::{self, Section, without_space};
 use super::twins::{self, Twins, find};
 use super::{SOURCES, words};
@@ -30,12 +32,12 @@ fn without_own_text(text: &str) -> String {
 
 /// Returns the lines of all code blocks.
 fn code(text: &str) -> String {
-    sections::lines(text).filter(|line| line.is_code).map(|line| line.text).collect()
+    markdown::lines(text).filter(|line| line.is_code).map(|line| line.text).collect()
 }
 
 /// Returns the text outside of code blocks. Each piece of inline code is emptied.
 fn prose(text: &str) -> String {
-    let lines: String = sections::lines(text).filter(|it| !it.is_code).map(|it| it.text).collect();
+    let lines: String = markdown::lines(text).filter(|it| !it.is_code).map(|it| it.text).collect();
     lines.split('`').step_by(2).collect::<Vec<_>>().join("``")
 }
 

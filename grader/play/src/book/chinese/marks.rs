@@ -3,6 +3,8 @@
 //! A mark stands below the heading of its section. A missing section is announced at its place, and
 //! a missing page below the title of the overview.
 
+use grader::model::markdown;
+
 use super::sections::{self, Section};
 use super::twins::{Lag, Twins, anchor_before, find};
 
@@ -59,7 +61,8 @@ fn explain(lag: Lag, twins: &Twins, anchor: &str) -> String {
 
 /// Returns the note for a section or a page that has no translation.
 fn announce(what: &str, twins: &Twins, original: &Section) -> String {
-    let title = original.text.lines().find_map(sections::heading).unwrap_or_default();
+    let heading = markdown::lines(original.text).find_map(|line| line.heading);
+    let title = heading.map_or("", |heading| heading.title);
     let (name, anchor) = (twins.name(), &original.anchor);
     // A link to the new section may already exist. It then leads to this note.
     let target = format!(r#"<a id="{anchor}"></a>"#);
@@ -71,8 +74,8 @@ fn note(markdown: &str) -> String {
 }
 
 fn below_heading(text: &str, note: &str) -> String {
-    let mut lines = sections::lines(text);
-    let heading = lines.find(|line| !line.is_code && sections::heading(line.text).is_some());
+    let mut lines = markdown::lines(text);
+    let heading = lines.find(|line| line.heading.is_some());
     let (before, after) = text.split_at(heading.map_or(0, |line| line.start + line.text.len()));
     [before, note, after].concat()
 }

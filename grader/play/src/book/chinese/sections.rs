@@ -10,9 +10,7 @@
 //! The marker gives the page the English anchor, and records the [hash](Section::hash) of the
 //! English section. Any text before the first heading or marker belongs to the first section.
 
-use std::collections::BTreeMap;
-
-use grader::model::steps::anchor;
+use grader::model::markdown::{self, Line};
 
 /// A part of a page. The texts of a page's sections add up to that page.
 #[derive(Debug)]
@@ -37,20 +35,12 @@ impl Section<'_> {
 }
 
 pub fn english(page: &str) -> Vec<Section<'_>> {
-    let mut uses: BTreeMap<String, usize> = BTreeMap::new();
-    cut(page, |line| {
-        let name = anchor(heading(line)?);
-        // mdBook and GitHub number the headings that repeat an earlier one.
-        let earlier = uses.entry(name.clone()).or_default();
-        let name = if *earlier == 0 { name } else { format!("{name}-{earlier}") };
-        *earlier += 1;
-        Some((name, ""))
-    })
+    cut(page, |line| Some((line.heading.as_ref()?.anchor.clone(), "")))
 }
 
 pub fn chinese(page: &str) -> Vec<Section<'_>> {
     cut(page, |line| {
-        let inside = line.trim().strip_prefix("<a id=\"")?.strip_suffix("\"></a>")?;
+        let inside = line.text.trim().strip_prefix("<a id=\"")?.strip_suffix("\"></a>")?;
         let (anchor, recorded) = inside.split_once("\" data-en=\"")?;
         Some((anchor.to_owned(), recorded))
     })
@@ -59,12 +49,12 @@ pub fn chinese(page: &str) -> Vec<Section<'_>> {
 /// Cuts a page before each line of prose for which `opens` returns an anchor and a recorded hash.
 fn cut<'a>(
     page: &'a str,
-    mut opens: impl FnMut(&'a str) -> Option<(String, &'a str)>,
+    opens: impl Fn(&Line<'a>) -> Option<(String, &'a str)>,
 ) -> Vec<Section<'a>> {
     let mut sections: Vec<Section> = Vec::new();
     let mut start = 0;
-    for line in lines(page).filter(|line| !line.is_code) {
-        let Some((anchor, recorded)) = opens(line.text) else { continue };
+    for line in markdown::lines(page).filter(|line| !line.is_code) {
+        let Some((anchor, recorded)) = opens(&line) else { continue };
         if let Some(last) = sections.last_mut() {
             last.text = &page[start..line.start];
             start = line.start;
@@ -72,32 +62,6 @@ fn cut<'a>(
         sections.push(Section { anchor, recorded, text: &page[start..] });
     }
     sections
-}
-
-/// A line of Markdown, with its line break.
-pub struct Line<'a> {
-    /// The offset in bytes.
-    pub start: usize,
-    pub text: &'a str,
-    /// True in a block of code, and for its two fences.
-    pub is_code: bool,
-}
-
-pub fn lines(markdown: &str) -> impl Iterator<Item = Line<'_>> {
-    let mut start = 0;
-    let mut is_in_block = false;
-    markdown.split_inclusive('\n').map(move |text| {
-        let is_fence = text.trim_start().starts_with("```");
-        is_in_block ^= is_fence;
-        let line = Line { start, text, is_code: is_in_block || is_fence };
-        start += text.len();
-        line
-    })
-}
-
-/// Returns the title, if a line of prose is a heading.
-pub fn heading(line: &str) -> Option<&str> {
-    line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' ').map(str::trim)
 }
 
 pub fn marker(anchor: &str, hash: &str) -> String {
