@@ -123,13 +123,7 @@ impl LockWaits {
     ///
     /// # Errors
     /// `deadlock`, with the cycle, if `holder` already waits for `txn`.
-    pub fn wait(
-        &self,
-        txn: TimeStamp,
-        holder: TimeStamp,
-        key: &[u8],
-        tag: &[u8],
-    ) -> Result<Wait> {
+    pub fn wait(&self, txn: TimeStamp, holder: TimeStamp, key: &[u8], tag: &[u8]) -> Result<Wait> {
         let edge = WaitForEntry {
             txn: txn.get(),
             wait_for_txn: holder.get(),

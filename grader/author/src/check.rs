@@ -9,14 +9,15 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result};
-use grader::model::cut;
-use grader::model::markers;
+use grader::generate::bugs;
 use grader::grading::cargo_build;
 use grader::grading::grade::{Programs, long_forms, wanted};
 use grader::grading::report::progress::Progress;
 use grader::model::course::{Course, Stage};
+use grader::model::cut;
 use grader::model::guides;
 use grader::model::holes::{Holes, Spot};
+use grader::model::markers;
 use grader::model::suggest::did_you_mean;
 use grader::model::suites::{self, Found};
 use grader::model::track;

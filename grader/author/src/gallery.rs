@@ -2,15 +2,15 @@
 //! famous failure in a real run of a test on the reference, with or without a planted bug of the
 //! zoo.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result};
-use grader::grading::view::chromium;
 use grader::grading::report::paint::Paint;
 use grader::grading::report::progress::Progress;
 use grader::grading::verdict::Status;
 use grader::grading::view;
+use grader::grading::view::chromium;
 use grader::grading::viewer::page;
 use grader::model::course::Course;
 use grader::model::workspace::Workspace;

@@ -28,14 +28,15 @@ use std::path::Path;
 
 use aho_corasick::{AhoCorasick, PatternID};
 use anyhow::{Context, Result, bail};
-use grader::model::cut::Cut;
-use grader::model::markers;
+use grader::generate::bugs;
 use grader::generate::packages::show_guides;
 use grader::grading::cargo_build;
 use grader::model::base::{BASE, Base};
 use grader::model::course::{Course, Stage};
+use grader::model::cut::Cut;
 use grader::model::dependencies;
 use grader::model::manifest;
+use grader::model::markers;
 use grader::model::private_tests;
 use grader::model::track;
 use grader::model::tree::{self, Files};
@@ -43,10 +44,9 @@ use grader::model::workspace::{COURSE, Workspace};
 use toml_edit::{DocumentMut, Item, Table};
 
 use super::readme;
-use crate::zoo;
 
 use grader::cli::author::Assistant;
-use grader::generate::packages::{ALLOW, cut_package};
+use grader::generate::packages::cut_package;
 use grader::model::tree::{leave_out_authors_parts, refuse_occupied};
 
 /// The folders of the book's English and Chinese pages. Each has a table of contents.

@@ -24,7 +24,6 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::{Context, Result};
-use grader::model::cut::Cut;
 use grader::generate::packages::cut_package;
 use grader::grading::cargo_build;
 use grader::grading::grade::{Options, Programs, runner, seeds, wanted};
@@ -33,6 +32,7 @@ use grader::grading::report::progress::Progress;
 use grader::grading::run::{Job, Runner};
 use grader::grading::verdict::{Outcome, Status};
 use grader::model::course::{Course, Hole, Stage, Test};
+use grader::model::cut::Cut;
 use grader::model::tree;
 use grader::model::tree::leave_out_authors_parts;
 use grader::model::workspace::Workspace;

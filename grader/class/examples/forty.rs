@@ -17,9 +17,9 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
-use author::{handout, zoo};
+use author::handout;
 use class::record::load;
-use grader::model::cut::{self, Cut};
+use grader::generate::bugs;
 use grader::generate::submission;
 use grader::grading::grade::{self, Options};
 use grader::grading::limits;
@@ -28,6 +28,7 @@ use grader::grading::report::{Report, StageReport, TestReport};
 use grader::grading::run::HANGING;
 use grader::grading::verdict::Status;
 use grader::model::course::Course;
+use grader::model::cut::{self, Cut};
 use grader::model::markers;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
@@ -236,7 +237,7 @@ impl Class<'_> {
         let mut files = reference.clone();
         let wanted = |id: &str| !kept.contains(&id);
         for folder in self.workspace.student_folders(&self.course)?.values() {
-            handout::cut_package(&mut files, folder, Cut::Starter, &wanted)?;
+            grader::generate::packages::cut_package(&mut files, folder, Cut::Starter, &wanted)?;
         }
         Ok(files)
     }

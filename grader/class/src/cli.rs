@@ -249,7 +249,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode> {
         Some(Command::Why { report, id }) => {
             let book = Gradebook::load(&report)?;
             let id = book.find(&id).map_or(id, |entry| entry.id.clone());
-            let record = record::load(&report, |name| name == id)?
+            let record = crate::record::load(&report, |name| name == id)?
                 .pop()
                 .with_context(|| format!("{} has no record of {id}", report.display()))?;
             let result = book.plan(record.worth)?.apply(&record);

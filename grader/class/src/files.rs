@@ -12,9 +12,9 @@ use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use walkdir::WalkDir;
 use anyhow::{Context, Result};
 use grader::model::tree::{self, Files};
+use walkdir::WalkDir;
 
 /// A time before any file was compiled, in seconds after 1970.
 const OLD: Duration = Duration::from_secs(1_000_000_000);

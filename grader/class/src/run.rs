@@ -22,12 +22,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 use grader::grading::report::progress::Progress;
-use grader::model::workspace::Workspace;
 
 use crate::gradebook::{Gradebook, Options};
 use crate::inbox::{self, Entry};
 use crate::record::{self, Conditions, Score};
-use crate::record::{load, load_times, score_file};
+use crate::record::{load, score_file};
 use crate::sandbox::Kind;
 use crate::tracks::{self, Tracks};
 use crate::{folders, regrade};

@@ -6,9 +6,9 @@
 
 use anyhow::Result;
 use author::handout;
-use grader::model::cut::Cut;
 use grader::generate::packages::cut_package;
 use grader::model::base::{BASE, Base};
+use grader::model::cut::Cut;
 use grader::model::workspace::Workspace;
 use grader::model::{track, tree};
 

@@ -2,9 +2,7 @@
 
 use raft::eraftpb::{ConfChange, ConfChangeV2, ConfState, Entry, HardState, Message, Snapshot};
 use raft::{Config, GetEntriesContext, RawNode, ReadOnlyOption, Ready, SnapshotStatus, StateRole};
-use raft_harness::protocol::{
-    self, Durable, Effect, Input, RaftNode, ReadyOut, Role, Status,
-};
+use raft_harness::protocol::{self, Durable, Effect, Input, RaftNode, ReadyOut, Role, Status};
 use serde_bytes::ByteBuf;
 use sim::rng::Rng;
 use sim::seam::Subject;

@@ -11,11 +11,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
-use grader::model::holes::stage_of;
 use grader::grading::cargo_build::{self, Wanted};
 use grader::grading::report::paint::Paint;
 use grader::grading::report::progress::Progress;
 use grader::model::course::{Course, Stage};
+use grader::model::holes::stage_of;
 use grader::model::holes::{Holes, State};
 use grader::model::track;
 use grader::model::workspace::Workspace;

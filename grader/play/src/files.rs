@@ -3,15 +3,15 @@
 //! One file gets its whole transcript. Several files get one line each, so an instructor can check
 //! a folder of solutions. The files come from any editor, so their encodings and names vary.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use walkdir::{DirEntry, WalkDir};
 use anyhow::{Context, Result, ensure};
 use grader::cli::say;
 use sim::play::{MAX_BYTES, Request};
 use story::wire::Answer;
+use walkdir::{DirEntry, WalkDir};
 
 use crate::engine::Engine;
 use crate::explain;
@@ -117,7 +117,9 @@ pub fn files_in(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     // Editors and macOS put hidden copies beside a file.
     let is_visible = |entry: &DirEntry| !entry.file_name().to_string_lossy().starts_with('.');
-    for entry in WalkDir::new(folder).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_visible) {
+    for entry in
+        WalkDir::new(folder).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_visible)
+    {
         let entry = entry.with_context(|| format!("cannot list {}", folder.display()))?;
         if !entry.file_type().is_dir() {
             files.push(entry.into_path());

@@ -2,10 +2,10 @@
 
 use anyhow::{Result, bail};
 
-use crate::model::cut::{self, Cut};
-use crate::model::markers;
 use crate::model::base::Base;
 use crate::model::course::Course;
+use crate::model::cut::{self, Cut};
+use crate::model::markers;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 use crate::model::{guides, track};

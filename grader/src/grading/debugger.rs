@@ -13,7 +13,6 @@ use std::path::{MAIN_SEPARATOR, Path};
 
 use anyhow::Result;
 
-use crate::model::cut;
 use crate::grading::cargo_build;
 use crate::grading::grade::{Options, Programs, runner, wanted};
 use crate::grading::report::progress::Progress;
@@ -22,6 +21,7 @@ use crate::grading::run::arguments;
 use crate::grading::verdict::tries_every_case;
 use crate::model::base::{Base, CutBody};
 use crate::model::course::{Course, Hole};
+use crate::model::cut;
 use crate::model::holes::{Holes, Spot};
 use crate::model::track;
 use crate::model::workspace::Workspace;

@@ -9,7 +9,6 @@ use anyhow::{Result, bail};
 use crate::model::tree;
 use crate::model::workspace::Workspace;
 
-
 /// The path of the list. Each line has the id of a hole, a file, a function, and optionally the
 /// beginnings of the names of its moved tests.
 pub const LIST: &str = "grader/former-holes.txt";

@@ -16,8 +16,8 @@ use std::fs;
 use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 
-use crate::model::holes::stage_of;
 use crate::model::course::{Course, Hole, Stage, Test};
+use crate::model::holes::stage_of;
 use crate::model::manifest;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;

@@ -48,6 +48,7 @@ const AUTHORS_ONLY: &[&str] = &[
     "docs/src/similarity.md",
     "docs/src/weeks.md",
     "docs/src/what-breaks.md",
+    "grader/author/tests",
     "grader/class",
     "grader/interop",
     "grader/live",

@@ -13,8 +13,8 @@ use std::fs;
 use anyhow::{Context, Result, bail};
 
 use crate::grading::lint;
-use crate::grading::report::fit::wrap;
 use crate::grading::report::fit;
+use crate::grading::report::fit::wrap;
 use crate::grading::report::paint::Paint;
 use crate::grading::results::{Progress, Results};
 use crate::model::course::{Course, Hole, Stage};

@@ -13,7 +13,6 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
-use crate::model::markers;
 use crate::grading::grade::{self, Options};
 use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;
@@ -21,6 +20,7 @@ use crate::grading::verdict::Status;
 use crate::model::checkpoint::Solved;
 use crate::model::course::{Course, Hole, Stage};
 use crate::model::holes::{Holes, Spot, State};
+use crate::model::markers;
 use crate::model::tree;
 use crate::model::workspace::Workspace;
 use crate::student::list::count;

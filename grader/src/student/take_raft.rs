@@ -7,10 +7,10 @@
 
 use anyhow::{Context, Result, ensure};
 
-use crate::model::cut::{self, Cut};
-use crate::model::markers;
 use crate::model::base::Base;
 use crate::model::course::Course;
+use crate::model::cut::{self, Cut};
+use crate::model::markers;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::{COURSE, Workspace};
 use crate::model::{given, holes, track};

@@ -103,10 +103,8 @@ fn a_starter_hunts_in_a_checkpoint_and_says_so_when_there_is_none() {
         .grade(&["bughunt", "check"])
         .ends(2)
         .complains("this is not the workspace of a bug hunt");
-    let checkpoint = scratch().join("hunt-checkpoint");
-    let _ = std::fs::remove_dir_all(&checkpoint);
-    let checkpoint = checkpoint.to_str().unwrap();
-    course.grade(&["handout", checkpoint, "--checkpoint", "2"]).ends(0);
+    let checkpoint = course.checkpoint("hunt-checkpoint");
+    let checkpoint = checkpoint.path();
     let hunt = hunt(&starter, "hunt-from", &["--reference", checkpoint, "--seed", "1"]);
     assert!(!hunt.root.join("grader/guesses.txt").exists());
     assert!(hunt.read(LIB).contains(NO_GET));

@@ -6,8 +6,7 @@ use grader::model::base::{BASE, Base};
 use grader::model::tree::{self, Files};
 use grader::model::{given, holes};
 
-use crate::support::{Course, scratch};
-use crate::track::{trees, written};
+use crate::support::{Course, trees, written};
 
 const STORE: &str = "project1-standalone/src/storage/standalone.rs";
 const HELPERS: &str = "project1-standalone/src/helpers.rs";
@@ -70,12 +69,11 @@ fn the_work_passes_after_a_checkpoint_and_after_the_next_upgrade() {
     let (reference, course) = (Course::toy("catch-up-course"), Course::toy_starter("catch-up"));
     write_holes(&course, "kv/src/lib.rs", "1", "broken()");
     write_holes(&course, "kv/src/lib.rs", "2", "Vec::from_iter(self.pairs.keys().cloned())");
-    let steps: [(&[&str], &[&str]); 2] = [(&["--checkpoint", "2"], &["--checkpoint"]), (&[], &[])];
-    for (handout, upgrade) in steps {
-        let dir = scratch().join("catch-up-handout");
-        let _ = std::fs::remove_dir_all(&dir);
-        reference.grade(&[&["handout", dir.to_str().unwrap()], handout].concat()).ends(0);
-        course.grade(&[&["upgrade", dir.to_str().unwrap()], upgrade].concat()).ends(0);
+    let checkpoint = reference.checkpoint("catch-up-checkpoint");
+    let next = reference.handed_out("catch-up-handout", &Scope::default());
+    for upgrade in [&["upgrade", checkpoint.path(), "--checkpoint"][..], &["upgrade", next.path()]]
+    {
+        course.grade(upgrade).ends(0);
         course.grade(&[]).ends(0).says("total 1/1 4.0/4").says("No points for stage 1,");
     }
 }
@@ -83,10 +81,9 @@ fn the_work_passes_after_a_checkpoint_and_after_the_next_upgrade() {
 #[test]
 fn a_checkpoint_can_leave_the_code_that_passes() {
     const LIB: &str = "kv/src/lib.rs";
-    let (reference, dir) = (Course::toy("keep-course"), scratch().join("keep-handout"));
-    let _ = std::fs::remove_dir_all(&dir);
-    let dir = dir.to_str().unwrap();
-    reference.grade(&["handout", dir, "--checkpoint", "2"]).ends(0);
+    let reference = Course::toy("keep-course");
+    let checkpoint = reference.checkpoint("keep-handout");
+    let dir = checkpoint.path();
     let (course, keep) =
         (Course::toy_starter("keep"), ["upgrade", dir, "--checkpoint", "--keep-passing"]);
     let own = |get: &str| {
@@ -164,7 +161,8 @@ fn a_checkpoints_file_that_cannot_be_merged_stays_and_is_named() {
         let sources = [(STORE.to_owned(), original)].into();
         let older = Base { course: "0.0.1".into(), sources, others: [].into() };
         let mut sources = as_files(&older);
-        let conflicts = given::upgrade(&mut sources, &older, &[(STORE.into(), newer.into())].into());
+        let conflicts =
+            given::upgrade(&mut sources, &older, &[(STORE.into(), newer.into())].into());
         assert_eq!((conflicts, sources), (vec![STORE.to_owned()], as_files(&older)));
     }
 }

@@ -65,7 +65,7 @@ fn a_broken_course_is_an_error_with_a_line() {
     course.write("grader/course.toml", "version = \"1\"");
     course.grade(&[]).ends(2).complains("the course has no stages yet");
     std::fs::write(course.root.join("grader/course.toml"), [0xff, 0xfe]).unwrap();
-    course.grade(&["check"]).ends(2).complains("course.toml");
+    course.grade(&["list"]).ends(2).complains("course.toml");
 }
 
 #[test]

@@ -3,8 +3,7 @@
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use crate::student::write_stage_1;
-use crate::support::Course;
+use crate::support::{Course, write_stage_1};
 
 const LIB: &str = "kv/src/lib.rs";
 const KEEPS_FIRST: &str = "if self.pairs.contains_key(key) { return; }";
@@ -13,7 +12,7 @@ const HINT: &str = "Hint: what does `insert` return?";
 #[test]
 fn a_named_test_builds_only_its_package() {
     let course = Course::toy("named-test");
-    crate::waiting::split_off_stage_2(&course);
+    crate::support::split_off_stage_2(&course);
     course.grade(&["--test", "last_put"]).ends(0).omits("scans_was_built");
     course.grade(&["--test", "keys_come"]).says("scans_was_built");
 }

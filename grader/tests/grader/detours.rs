@@ -1,7 +1,6 @@
 //! Tests the reports about code that reaches a later hole, or fails before a test's own hole.
 
-use crate::student::write_put;
-use crate::support::Course;
+use crate::support::{Course, write_put};
 
 const LIB: &str = "kv/src/lib.rs";
 

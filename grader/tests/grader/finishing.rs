@@ -3,11 +3,10 @@
 use std::fs::{self, File};
 use std::io::Write;
 
+use author::handout::Scope;
 use toml_edit::DocumentMut;
 
-use crate::student::write_stage_1;
-use crate::support::{Course, ran};
-use crate::waiting::split_off_stage_2;
+use crate::support::{Course, ran, split_off_stage_2, write_stage_1, write_stage_2};
 use crate::watching::{wait_for, watch};
 
 const LIB: &str = "kv/src/lib.rs";
@@ -18,10 +17,6 @@ const STAGE_1: &str = "Stage 1 is done: 6 points.
   Your map returns the last value that was put.
   To see it: cargo grade replay the_last_put_wins
 ";
-
-pub fn write_stage_2(course: &Course) {
-    course.replace(LIB, "crate::hole(\"2.scan\", (self,))", "self.pairs.keys().cloned().collect()");
-}
 
 /// Runs `grade`, and returns both streams in the order in which a terminal shows them.
 fn screen(course: &Course) -> String {
@@ -121,10 +116,8 @@ fn the_course_is_done_only_when_no_required_stage_is_open() {
 
 #[test]
 fn a_hand_out_with_fewer_stages_is_not_the_whole_course() {
-    let reference = Course::toy("done-part-reference");
-    let course = Course { root: crate::support::scratch().join("done-part") };
-    let _ = fs::remove_dir_all(&course.root);
-    reference.grade(&["handout", course.root.to_str().unwrap(), "--until", "1"]).ends(0);
+    let scope = Scope { until: Some("1".into()), ..Scope::default() };
+    let course = Course::toy("done-part-reference").handed_out("done-part", &scope);
     write_stage_1(&course);
     course.grade(&[]).ends(0).says(STAGE_1).omits("ending.md");
 }
@@ -183,7 +176,7 @@ fn needed_by(script: &str) -> String {
 
 #[test]
 fn each_real_stage_has_a_sentence_and_a_command_that_needs_no_later_stage() {
-    let trees = crate::track::trees();
+    let trees = crate::support::trees();
     for (reference, starter) in [&trees.holes, &trees.track] {
         let course = reference.course().unwrap();
         let read = |path: &str| grader::model::tree::text(starter, path).unwrap();

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use grader::grading::report::StageReport;
 use grader::grading::verdict::{Outcome, Status};
 
-use crate::support::{Course, patch};
+use crate::support::Course;
 
 const LIB: &str = "kv/src/lib.rs";
 
@@ -143,29 +143,6 @@ fn a_certain_failure_is_explained_while_a_later_test_still_runs() {
     end.ends(1).says("total 1/3").says("A hint appears if this test fails again");
 }
 
-#[test]
-fn the_zoo_fails_if_a_bug_shows_another_test_first() {
-    const FIRST: &str = "grader/zoo/first-failures.txt";
-    let course = Course::toy("zoo-first");
-    let put = "        self.pairs.insert(key.to_owned(), value.to_owned());";
-    patch(&course, "1-01", "1", put, "        let _ = (key, value);");
-    course.write(FIRST, "# A comment.\n1-01 the_last_put_wins\n");
-    course.grade(&["zoo"]).ends(1).says(
-        "first-failures.txt:2: 1-01 shows stage1::put::a_put_is_counted first instead of \
-         the_last_put_wins",
-    );
-    course.write(FIRST, "1-01 the_last_put_wins put::a_put_is_counted\n");
-    course.grade(&["zoo"]).ends(0).says("1 of 1 bug caught.");
-    for (line, says) in [
-        ("1-02 a_put_is_counted", "the zoo has no bug 1-02"),
-        ("1-01", "bug 1-01 names no test"),
-        ("1-01 put_is_counted", "no test `put_is_counted`; did you mean `a_put_is_counted`?"),
-    ] {
-        course.write(FIRST, line);
-        course.grade(&["check", "--quick"]).ends(1).says(says);
-    }
-}
-
 const GUESSES: &str = "grader/guesses.txt";
 
 #[test]
@@ -183,7 +160,7 @@ fn a_failure_and_its_hint_name_the_likely_holes() {
 #[test]
 fn the_list_and_the_debugger_follow_the_guess() {
     let course = Course::toy_starter("guess-followers");
-    crate::student::write_stage_1(&course);
+    crate::support::write_stage_1(&course);
     course.inject(LIB, "Store::put", "if self.pairs.contains_key(key) { return; }");
     course.write(GUESSES, "stage1::get::the_last_put_wins 1.put 1.get\n");
     course.grade(&[]).ends(1);
@@ -218,22 +195,4 @@ fn an_undecided_test_names_a_hole_only_by_its_last_call_or_its_guess() {
         .says("endless or slow: scan")
         .omits("never returned")
         .says("a guess: 2.scan in");
-}
-
-#[test]
-fn the_guesses_must_exist_but_need_not_fit_the_zoo() {
-    let course = Course::toy("zoo-guesses");
-    let put = "        self.pairs.insert(key.to_owned(), value.to_owned());";
-    let keep = "        self.pairs.entry(key.to_owned()).or_insert(value.to_owned());";
-    patch(&course, "1-01", "1", put, keep);
-    course.write(GUESSES, "stage1::get::the_last_put_wins 1.get\n");
-    course.grade(&["zoo"]).ends(0).omits("guesses");
-    for (line, says) in [
-        ("the_last_put_wins 1.put", "there is no test `the_last_put_wins`"),
-        ("stage1::get::the_last_put_wins", "a guess has 1 to 3 holes, and not 0"),
-        ("stage1::get::the_last_put_wins 2.scan", "`2.scan` is not a hole up to 1.get"),
-    ] {
-        course.write(GUESSES, line);
-        course.grade(&["check", "--quick"]).ends(1).says(says);
-    }
 }

@@ -9,7 +9,7 @@ use sim_base::harness::{Run, former_names};
 use sim_base::link::Process;
 use sim_base::rng::Rng;
 
-use crate::support::{Course, manifest_dir};
+use crate::support::{Course, grader_dir};
 
 const FORMER: &str = "stage1::storage::a_reader_keeps_its_moment";
 const CURRENT: &str = "stage1::storage::a_reader_does_not_see_later_writes";
@@ -24,7 +24,7 @@ fn with_renamed_test(course: Course) -> Course {
 
 #[test]
 fn every_former_name_finds_its_test() {
-    let course = Workspace::find(manifest_dir()).unwrap().course().unwrap();
+    let course = Workspace::find(grader_dir()).unwrap().course().unwrap();
     let tests = course.stages.iter().flat_map(|stage| &stage.tests);
     let mut used: BTreeSet<&str> = tests.map(|test| test.name.as_str()).collect();
     for (former, current) in former_names::table() {
@@ -38,7 +38,7 @@ fn every_former_name_finds_its_test() {
 
 #[test]
 fn a_new_name_does_not_make_a_part_ambiguous() {
-    let course = Workspace::find(manifest_dir()).unwrap().course().unwrap();
+    let course = Workspace::find(grader_dir()).unwrap().course().unwrap();
     // The new name `a_read_is_granted_for_the_region_in_its_header` also contains this part.
     let part = "a_read_is_granted";
     assert_eq!(
@@ -67,7 +67,7 @@ fn commands_accept_a_former_name() {
 #[test]
 fn a_result_saved_under_a_former_name_still_counts() {
     let course = with_renamed_test(Course::toy_starter("former-results"));
-    crate::student::write_stage_1(&course);
+    crate::support::write_stage_1(&course);
     course.grade(&["1"]).ends(0);
     let file = course.build_folders().target.join("grade/results.json");
     let saved = fs::read_to_string(&file).unwrap();
@@ -86,5 +86,4 @@ fn a_weight_under_a_former_name_still_counts() {
     let weights = format!("points = 6\nweights = {{ \"{FORMER}\" = 7 }}");
     course.replace("grader/course.toml", "points = 6", &weights);
     course.grade(&["list", "1"]).ends(0).says(&format!("7 {CURRENT}"));
-    course.grade(&["check", "--quick"]).ends(0);
 }

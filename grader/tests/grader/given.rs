@@ -4,7 +4,7 @@ use grader::model::given::{Given, differ, differ_in_code};
 use grader::model::workspace::Workspace;
 use sim_base::rng::Rng;
 
-use crate::support::{Course, manifest_dir};
+use crate::support::{Course, grader_dir};
 
 #[test]
 fn changed_course_files_are_named_in_the_first_lines() {
@@ -40,7 +40,7 @@ fn a_missing_file_comes_from_the_starter_and_not_from_the_reference() {
 #[test]
 fn a_missing_crate_comes_from_the_starter_if_its_stage_is_graded() {
     let course = Course::toy("given-missing-crate");
-    crate::waiting::split_off_stage_2(&course);
+    crate::support::split_off_stage_2(&course);
     course.write("theirs/scans/src/lib.rs", "");
     let grade = |options: &[&str]| {
         course.grade(&[options, &["--judge", "--no-sandbox", "--submission", "theirs"]].concat())
@@ -66,7 +66,7 @@ fn another_persons_code_runs_without_a_sandbox_only_on_request() {
 
 #[test]
 fn every_fixed_file_is_a_given_file() {
-    let workspace = Workspace::find(manifest_dir()).unwrap();
+    let workspace = Workspace::find(grader_dir()).unwrap();
     let course = workspace.course().unwrap();
     for file in Given::of(&workspace, &course).fixed() {
         let of_track = file.contains("/own-raft/src/given/") && workspace.read(file).is_ok();

@@ -1,16 +1,15 @@
 //! Tests that links follow the student's language and that nothing else does, and the Chinese files
 //! of a starter.
 
+use author::handout::Scope;
 use std::fs;
 use std::io::Write;
 use std::process::Command;
 
 use grader::model::language::with_chinese_links;
-use grader::model::tree;
 use sim_base::rng::Rng;
 
-use crate::student::write_stage_1;
-use crate::support::{Course, Ran, ran, scratch};
+use crate::support::{Course, Ran, ran, write_stage_1};
 use crate::watching::wait_for;
 
 const ONE: &str = "docs/src/zh/chapter-1.md";
@@ -30,13 +29,6 @@ fn in_chinese(course: &Course, arguments: &[&str]) -> Ran {
 
 fn run(command: &mut Command) -> Ran {
     ran(&command.output().unwrap())
-}
-
-fn handed_out(course: &Course, name: &str, language: &str) -> Course {
-    let root = scratch().join(name);
-    let _ = fs::remove_dir_all(&root);
-    run(course.command(&["handout", root.to_str().unwrap()]).env("TINYKV_LANG", language)).ends(0);
-    Course { root }
 }
 
 #[test]
@@ -120,7 +112,7 @@ fn a_starter_has_the_chinese_pages_and_a_readme_of_its_own() {
     let summary = "# 目录\n\n[一](chapter-1.md)\n[二](../chapter-2.md)\n";
     let teaching = "\n# 教学\n\n- [教师](instructors.md)\n- [考试](../exams.md)\n";
     course.write("docs/src/zh/SUMMARY.md", &format!("{summary}{teaching}"));
-    let starter = handed_out(&course, "language-handout-zh", "zh");
+    let starter = course.handed_out("language-handout-zh", &Scope::default());
     assert_eq!(starter.read(ONE), course.read(ONE));
     assert_eq!(starter.read("docs/src/zh/SUMMARY.md"), summary);
     assert!(!starter.root.join("docs/src/zh/instructors.md").exists());
@@ -130,9 +122,6 @@ fn a_starter_has_the_chinese_pages_and_a_readme_of_its_own() {
     assert!(chinese.lines().take(5).any(|line| line.contains("](README.md)")), "{chinese}");
     assert!(chinese.contains(&format!("- 阶段 2：Scans（4 分），`{TWO}`")), "{chinese}");
     assert!(chinese.contains("0.0.1") && !chinese.contains('{'), "{chinese}");
-
-    let other = handed_out(&course, "language-handout-en", "en");
-    assert!(tree::read_course(&starter.root).unwrap() == tree::read_course(&other.root).unwrap());
 }
 
 #[test]
@@ -140,7 +129,7 @@ fn an_upgrade_brings_the_chinese_files_and_names_files_exactly() {
     let old = Course::toy_starter("language-upgrade");
     fs::remove_file(old.root.join("README.zh.md")).unwrap();
     let reference = translated(Course::toy("language-upgrade-newer"));
-    let newer = handed_out(&reference, "language-upgrade-starter", "en");
+    let newer = reference.handed_out("language-upgrade-starter", &Scope::default());
     let upgrade = ["upgrade", newer.root.to_str().unwrap()];
     in_chinese(&old, &upgrade).ends(0);
     for file in [ONE, "README.zh.md"] {

@@ -6,8 +6,7 @@ use std::process::Stdio;
 use grader::model::tree;
 use sim_base::link::windows_crash;
 
-use crate::student::write_stage_1;
-use crate::support::{Course, eventually, scratch};
+use crate::support::{Course, eventually, write_stage_1};
 
 const LIB: &str = "kv/src/lib.rs";
 
@@ -112,11 +111,9 @@ fn an_upgrade_keeps_the_line_ends() {
     newer.replace("grader/course.toml", "version = \"0.0.1\"", "version = \"0.0.2\"");
     newer.replace(LIB, "/// Whether there are none.", "/// Whether there is no pair at all.");
     save_all_for_windows(&newer);
-    let starter = scratch().join("crlf-release-starter");
-    let _ = fs::remove_dir_all(&starter);
-    newer.grade(&["handout", starter.to_str().unwrap()]).ends(0);
-    save_all_for_windows(&Course { root: starter.clone() });
-    assert_line_ends_do_not_matter("upgrade", &["upgrade", starter.to_str().unwrap()]);
+    let starter = newer.handed_out("crlf-release-starter", &author::handout::Scope::default());
+    save_all_for_windows(&starter);
+    assert_line_ends_do_not_matter("upgrade", &["upgrade", starter.path()]);
 }
 
 #[cfg(unix)]

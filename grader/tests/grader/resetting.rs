@@ -1,12 +1,12 @@
 //! Tests `reset` in files that do not parse.
 
-use grader::model::cut::{self, Place};
 use grader::model::base::CutBody;
+use grader::model::cut::{self, Place};
 use grader::model::workspace::Workspace;
 use grader::student::reset::body::restore;
 use sim_base::rng::Rng;
 
-use crate::support::{Course, manifest_dir};
+use crate::support::{Course, grader_dir};
 
 const LIB: &str = "kv/src/lib.rs";
 const GET: &str = "crate::hole(\"1.get\", (self, key))\n    }";
@@ -53,7 +53,7 @@ fn code_outside_the_hole_stays_and_its_error_is_reported() {
 
 #[test]
 fn a_real_solution_that_breaks_off_anywhere_is_reset() {
-    let workspace = Workspace::find(manifest_dir()).unwrap();
+    let workspace = Workspace::find(grader_dir()).unwrap();
     let course = workspace.course().unwrap();
     let files: Vec<&str> = course.holes().map(|(_, hole)| hole.file.as_str()).collect();
     for seed in 0..24 {

@@ -1,50 +1,17 @@
-//! Tests that tasks, failures, hints and the list lead to a chapter's steps, and the authors' check
-//! of these steps.
+//! Tests that tasks, failures, hints and the list lead to a chapter's steps.
 
 use std::fmt::Write as _;
 use std::fs;
 
 use author::anchors::anchors;
 use grader::model::steps;
-use grader::model::workspace::Workspace;
 use sim_base::rng::Rng;
 
-use crate::student::write_stage_1;
-use crate::support::Course;
+use crate::support::steps::{CHAPTER, with_steps};
+use crate::support::{Course, write_stage_1};
 
-const CHAPTER: &str = "docs/src/chapter-1.md";
 const STEP_1: &str = "docs/src/chapter-1.md#step-1-put-a-pair";
 const STEP_2: &str = "docs/src/chapter-1.md#step-2-get-it-back";
-
-/// The toy's first chapter, in steps.
-const TEXT: &str = "# A map
-
-## Step 1: Put a pair
-
-### Putting *things* into `it`
-
-| hole | what it does |
-|---|---|
-| `1.put` | stores |
-
-## Step 2: Get it back
-
-### Reading
-
-### Reading
-
-| `self.pairs` | is not a hole |
-| `1.get` | reads |
-
-## Checkpoint
-
-| `1.put` | is outside of the steps |
-";
-
-fn with_steps(course: Course) -> Course {
-    course.write(CHAPTER, TEXT);
-    course
-}
 
 #[test]
 fn a_task_and_its_last_hint_link_to_the_step() {
@@ -92,34 +59,10 @@ fn a_student_may_change_or_delete_a_chapter() {
     let course = with_steps(Course::toy_starter("steps-changed"));
     course.replace(CHAPTER, "| `1.get` | reads |", "done!");
     course.grade(&["list", "1"]).ends(0).says("step 1").says("holes without a step hole 1.get");
-    course.grade(&["check", "--quick"]).ends(0);
     fs::write(course.root.join(CHAPTER), [0xff, 0xfe]).unwrap();
     course.grade(&["list", "1"]).ends(0).says("hole 1.get").omits("step");
     fs::remove_file(course.root.join(CHAPTER)).unwrap();
     course.grade(&[]).ends(1).says(&format!("read {CHAPTER}#putting-things-into-it"));
-}
-
-#[test]
-fn the_check_wants_each_hole_in_one_step_in_order() {
-    let course = with_steps(Course::toy("steps-check"));
-    course.grade(&["check", "--quick"]).ends(0);
-    let (put, get) = ("| `1.put` | stores |", "| `1.get` | reads |");
-    let swapped = TEXT.replace(put, "PUT").replace(get, put).replace("PUT", get);
-    let cases: [(String, &[&str]); 5] = [
-        (TEXT.replace(get, ""), &["11: step 2 has no hole", "3: hole 1.get is in no step"]),
-        (TEXT.replace("self.pairs", "1.put"), &["11: hole 1.put is in the steps twice"]),
-        (TEXT.replace("self.pairs", "2.scan"), &["11: hole 2.scan belongs to another chapter"]),
-        (TEXT.replace("Step 2", "Step 3"), &["11: step 2 has the number 3"]),
-        (swapped, &["11: hole 1.put is listed after 1.get"]),
-    ];
-    for (text, expected) in cases {
-        course.write(CHAPTER, &text);
-        let complaints = author::check::check(&Workspace::find(&course.root).unwrap()).unwrap();
-        let found: Vec<_> =
-            complaints.iter().map(|c| format!("{}: {}", c.spot.line, c.what)).collect();
-        assert_eq!(found, expected);
-    }
-    course.grade(&["check", "--quick"]).ends(1);
 }
 
 #[test]

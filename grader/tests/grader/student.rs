@@ -1,29 +1,8 @@
 //! Tests the commands that students use between grading runs: progress, reset, solution and lints.
 
-use crate::support::Course;
+use crate::support::{Course, write_stage_1};
 
 const LIB: &str = "kv/src/lib.rs";
-
-/// Writes the first hole of stage 1, in a form that differs from the reference.
-pub fn write_put(course: &Course) {
-    course.replace(
-        LIB,
-        "pub struct Store {",
-        "pub struct Store {\n    pairs: std::collections::BTreeMap<String, String>,",
-    );
-    course.replace(
-        LIB,
-        "crate::hole(\"1.put\", (self, key, value))",
-        "self.pairs.insert(key.into(), value.into());",
-    );
-    course.replace(LIB, "crate::hole(\"1.put\", (self,))", "self.pairs.len()");
-}
-
-/// Writes both holes of stage 1.
-pub fn write_stage_1(course: &Course) {
-    write_put(course);
-    course.replace(LIB, "crate::hole(\"1.get\", (self, key))", "self.pairs.get(key).cloned()");
-}
 
 #[test]
 fn the_list_shows_the_progress_of_each_hole() {

@@ -61,8 +61,6 @@ fn a_course_has_the_tests_of_its_suites() {
         .says("rule    A get of a key returns its value.")
         .says("Hint: the map has it.");
     assert!(!course.root.join("target/debug").exists(), "explain started a build");
-    let checked = course.grade(&["check", "--quick"]);
-    checked.ends(1).says("has a weight for `stage1::more::a_get`, which is not its test");
 }
 
 #[test]

@@ -27,7 +27,7 @@ fn a_starter_gets_no_points_and_a_friendly_message() {
 #[test]
 fn a_half_written_starter_names_the_next_hole() {
     let course = Course::toy_starter("half");
-    crate::student::write_put(&course);
+    crate::support::write_put(&course);
     let ran = course.grade(&["1"]);
     ran.ends(1).says("1      A map     1/3   1.5/6  _._ s  unfinished");
     ran.says("stage 1: 1 of 3 tests pass, and none fails.")

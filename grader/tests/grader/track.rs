@@ -1,49 +1,15 @@
 //! Tests the track "Raft from a blank file" on the real course, without building it. CI grades it.
 
-use std::sync::OnceLock;
-
 use author::handout::{Scope, starter};
 use grader::model::base::BASE;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 use grader::model::{holes, track};
 
-use crate::support::{LargeCopy, manifest_dir, shared_scratch};
+use crate::support::{Trees, trees, written};
 
 const NODE: &str = "project2-raftkv/own-raft/src/node.rs";
 const ELECTION: &str = "project2-raftkv/raft/src/election.rs";
-
-/// The reference, its starter, the track's reference, and the track's starter.
-pub struct Trees {
-    pub holes: (Workspace, Files),
-    pub track: (Workspace, Files),
-}
-
-pub fn trees() -> &'static Trees {
-    static TREES: OnceLock<Trees> = OnceLock::new();
-    TREES.get_or_init(|| {
-        let cut = |workspace: Workspace| {
-            let files = starter(&workspace, &workspace.course().unwrap(), &Scope::default());
-            (workspace, files.unwrap())
-        };
-        // A copy has its own scratch folder, which other tests do not use at the same time.
-        let clone = shared_scratch().join("reference");
-        let _ = std::fs::remove_dir_all(&clone);
-        let mut files = tree::read_course(&manifest_dir().join("..")).unwrap();
-        let root = tree::text(&files, "Cargo.toml").unwrap();
-        let root = grader::model::manifest::without_members(root, tree::authors_only).unwrap();
-        files.insert("Cargo.toml".into(), root.into());
-        tree::sync(&clone, &files).unwrap();
-        let reference = Workspace::find(&clone).unwrap();
-        Trees { track: cut(track::reference(&reference).unwrap()), holes: cut(reference) }
-    })
-}
-
-pub fn written(name: &str, files: &Files) -> LargeCopy {
-    let copy = LargeCopy::empty(name);
-    tree::sync(&copy.root, files).unwrap();
-    copy
-}
 
 #[test]
 fn no_starter_has_the_small_raft() {

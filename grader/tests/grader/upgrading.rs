@@ -308,7 +308,11 @@ fn an_interrupted_upgrade_leaves_other_workspaces_alone() {
     let (old, new) = releases("shared-target");
     let newer = handed_out(&new, "shared-target-newer-starter");
     let workspace = Workspace::find(&old.root).unwrap();
-    upgrade::prepare(&workspace, &upgrade::plan(&workspace, newer.as_ref(), upgrade::Choices::default()).unwrap().0).unwrap();
+    upgrade::prepare(
+        &workspace,
+        &upgrade::plan(&workspace, newer.as_ref(), upgrade::Choices::default()).unwrap().0,
+    )
+    .unwrap();
     let other = Course::toy("shared-target-other");
     let before = other.read(LIB);
     let mut list = other.command(&["list"]);

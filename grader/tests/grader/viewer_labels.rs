@@ -6,7 +6,7 @@ use serde_json::json;
 use sim_base::cluster::protocol::{Channel, Role};
 use sim_base::trace::{Event, Line, Trace};
 
-use crate::support::pages::{browser, write_page};
+use crate::pages::{browser, write_page};
 
 /// Draws ten views of sixty events. Returns the collisions, and counts the messages and their labels.
 const MEASURE: &str = "(() => {

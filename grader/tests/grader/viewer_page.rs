@@ -9,7 +9,7 @@ use sim_base::cluster::protocol::{Channel, Role};
 use sim_base::trace::{Event, Line};
 
 use crate::browser::Browser;
-use crate::support::pages::{browser, write_page};
+use crate::pages::{browser, write_page};
 
 /// Creates a run of three nodes with `rounds` times about 20 events and a violation at the end.
 fn made_up(rounds: u64) -> Vec<Line> {

@@ -2,23 +2,13 @@
 
 use std::fs;
 
-use crate::student::write_stage_1;
-use crate::support::{Course, Ran, ran};
+use crate::support::{Course, Ran, ran, split_off_stage_2, write_stage_1};
 
 const LIB: &str = "kv/src/lib.rs";
 
 /// Runs `grade` as on a student's machine.
 fn at_home(course: &Course, arguments: &[&str]) -> Ran {
     ran(&course.command(arguments).env_remove("CI").output().unwrap())
-}
-
-/// Moves stage 2 to a package of its own. A compiler warning shows whether that package is built.
-pub fn split_off_stage_2(course: &Course) {
-    course.replace("Cargo.toml", "\"kv\",", "\"kv\", \"scans\",");
-    course.write("scans/Cargo.toml", "[package]\nname = \"scans\"\nedition = \"2021\"\n");
-    course.write("scans/src/lib.rs", "fn scans_was_built() {}\n");
-    course.write("scans/tests/main.rs", "");
-    course.replace("grader/course.toml", "Scans\"\npackage = \"kv", "Scans\"\npackage = \"scans");
 }
 
 #[test]
@@ -35,10 +25,7 @@ fn a_package_is_announced_and_built_when_the_run_reaches_it() {
 
 #[test]
 fn a_checkpoint_names_its_first_task_and_leaves_out_the_solved_stages() {
-    let reference = Course::toy("first-task-reference");
-    let course = Course { root: crate::support::scratch().join("first-task") };
-    let _ = fs::remove_dir_all(&course.root);
-    reference.grade(&["handout", course.root.to_str().unwrap(), "--checkpoint", "2"]).ends(0);
+    let course = Course::toy("first-task-reference").checkpoint("first-task");
     split_off_stage_2(&course);
     let first = course.grade(&[]);
     first.omits("A map").omits("is done").says("No points for stage 1, which came solved.");

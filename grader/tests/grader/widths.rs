@@ -6,20 +6,10 @@
 #[path = "../../src/grading/report/fit.rs"]
 mod fit;
 
-use crate::student::write_stage_1;
-use crate::support::Course;
-use crate::support::terminal::Terminal;
-use crate::track::{trees, written};
+use crate::support::terminal::{COLUMNS, Terminal, assert_path_stays_whole, screen};
+use crate::support::{Course, trees, write_stage_1, written};
 
-const COLUMNS: u16 = 80;
 const LIB: &str = "kv/src/lib.rs";
-
-/// Returns the output on a terminal, or `None` if the test is skipped.
-pub fn screen(course: &Course, arguments: &[&str]) -> Option<String> {
-    let mut command = course.command(arguments);
-    command.env("NO_COLOR", "1");
-    Some(Terminal::open(COLUMNS)?.run(command).out)
-}
 
 #[track_caller]
 fn assert_fits(screen: &str) {
@@ -96,20 +86,7 @@ fn no_width_splits_a_command() {
 
 #[test]
 fn a_path_with_spaces_has_its_own_line_only_on_a_terminal() {
-    let course = Course::toy("spaces");
-    let folder = course.root.join("OneDrive - State University/Distributed Systems/my tinykv");
-    for (command, path, before) in [
-        ("handout", folder.clone(), "The starter is in"),
-        ("pack", folder.join("my work.zip"), "Hand in"),
-    ] {
-        let path = path.to_str().unwrap();
-        let _ = std::fs::remove_dir_all(&folder);
-        let Some(screen) = screen(&course, &[command, path]) else { return };
-        assert!(screen.lines().any(|line| line == format!("    {path}")), "{screen}");
-        std::fs::remove_dir_all(&folder).unwrap();
-        let piped = course.grade(&[command, path]).out;
-        assert!(piped.contains(&format!("{before} {path}")), "{piped}");
-    }
+    assert_path_stays_whole("pack", "my work.zip", "Hand in");
 }
 
 #[test]

@@ -7,11 +7,11 @@ use proto::eraftpb::MessageType;
 use proto::raft_serverpb::{PeerState, RaftMessage};
 
 use super::{Effect, JobDone, RegionJob, SnapStream, Store};
+use crate::Result;
 use crate::log_store::LogBatch;
 use crate::node::RaftNode as _;
 use crate::peer::Restore;
 use crate::snapshot::{Install, Received, Receiver, SendTimers, apply_state_after, label, suits};
-use crate::Result;
 
 /// The snapshots in transit.
 #[derive(Default)]

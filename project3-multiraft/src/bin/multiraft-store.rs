@@ -5,9 +5,7 @@ use std::sync::Arc;
 
 use clap::Parser;
 use multiraft::process::{self, AnyError};
-use multiraft::raftstore::server::{
-    Clients, Flags, Handles, Served, Settings, StoreServer,
-};
+use multiraft::raftstore::server::{Clients, Flags, Handles, Served, Settings, StoreServer};
 use raftkv::server::{Allocator, block_on};
 use standalone::latches::Latches;
 use standalone::raw::RawApi;

@@ -118,10 +118,7 @@ impl<S: Storage> TxnApi<S> {
                 }
                 let txn = request.start_version.into();
                 let tag = request.context.as_ref().map_or(&[][..], |c| &c.resource_group_tag);
-                Attempt::Wait(
-                    self.waits.wait(txn, lock.start_ts, &key, tag)?,
-                    locked.into(),
-                )
+                Attempt::Wait(self.waits.wait(txn, lock.start_ts, &key, tag)?, locked.into())
             }
         };
         Ok(Decided::new(decided.modifies, attempt))

@@ -5,9 +5,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use multiraft::process::AnyError;
-use multiraft::raftstore::server::{
-    Clients, Handles, Links, Served, Settings, StoreServer,
-};
+use multiraft::raftstore::server::{Clients, Handles, Links, Served, Settings, StoreServer};
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
 use standalone::server::workarounds::Remote;

@@ -130,7 +130,7 @@ impl Playground {
     /// Starts the scheduler and all stores. Clients can connect as soon as this returns. A new
     /// cluster begins with one copy of its data; see [`Playground::wait_for_copies`]. A store
     /// with a lost or corrupt folder stays down; see [`Playground::take_losses`].
-    /// 
+    ///
     /// The start may wait long for the scheduler's leader and for ids. If `interrupted` completes
     /// first, it shuts everything down and returns `None`.
     ///

@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use grader::model::holes::stage_of;
-use grader::model::cut::Cut;
-use grader::model::markers;
+use grader::generate::bugs;
 use grader::generate::packages::{cut_package, starter_sources};
 use grader::grading::report::progress::Progress;
 use grader::model::checkpoint::{Solved, name_stages};
 use grader::model::course::Course;
+use grader::model::cut::Cut;
 use grader::model::handed_in::{HandedIn, Release};
+use grader::model::holes::stage_of;
+use grader::model::markers;
 use grader::model::track;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
@@ -23,7 +24,6 @@ use super::solved::Solutions;
 use super::tokens::{Token, names, tokens};
 use super::winnow::{Print, prints, runs};
 use super::{cores, partners};
-use crate::zoo;
 
 /// A source file.
 #[derive(Debug)]

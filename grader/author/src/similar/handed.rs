@@ -11,10 +11,10 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
-use grader::model::holes::stage_of;
-use grader::model::cut::Cut;
 use grader::generate::packages::cut_package;
 use grader::model::course::{Course, Stage};
+use grader::model::cut::Cut;
+use grader::model::holes::stage_of;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 use grader::model::{markers, track};
@@ -92,8 +92,7 @@ impl Handed {
         for start in checkpoints.iter().map(start).collect::<Result<BTreeSet<usize>>>()? {
             let after = &course.stages[start..];
             let before = solved(course, &after[0].id)?;
-            let mut code =
-                solving(&|id| before.iter().any(|s| stage_of(id) == s.id))?;
+            let mut code = solving(&|id| before.iter().any(|s| stage_of(id) == s.id))?;
             // No checkpoint solves only a part of the track's Raft.
             if after.iter().any(|stage| track::replaces(&stage.id)) {
                 code.retain(|path, _| !path.starts_with(track::OWN_SOURCES));

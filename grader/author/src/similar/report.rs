@@ -1,6 +1,5 @@
 //! Reports the result: as text, as JSON, and as a page that shows the lines side by side.
 
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
@@ -13,7 +12,7 @@ use serde::Serialize;
 
 use super::Similar;
 use super::closest::{self, List};
-use super::compare::{Comparison, Pair};
+use super::compare::Pair;
 use super::corpus::{Corpus, Kind, Work};
 
 /// The number of rows that the text shows of each list.

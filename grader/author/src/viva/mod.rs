@@ -32,7 +32,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Result, bail};
-use grader::model::cut::{self, Function};
 use grader::generate::submission;
 use grader::grading::cargo_build;
 use grader::grading::grade::{Options, Programs, runner, wanted};
@@ -42,6 +41,7 @@ use grader::grading::report::progress::Progress;
 use grader::grading::run::Runner;
 use grader::model::checkpoint::{Solved, name_stages};
 use grader::model::course::{Course, Hole, Stage};
+use grader::model::cut::{self, Function};
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 use grader::model::{holes, track};

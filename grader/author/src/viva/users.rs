@@ -2,8 +2,9 @@
 
 use anyhow::{Context, Result, anyhow};
 use diffy::{DiffOptions, Line};
-use grader::generate::{cut, markers};
+use grader::generate::bugs;
 use grader::model::tree::{self, Files};
+use grader::model::{cut, markers};
 
 use super::{Asked, Exam, Question};
 use crate::zoo;

@@ -30,8 +30,6 @@ pub(crate) mod right;
 mod table;
 
 pub(crate) use first::FirstFailures;
-use grader::generate::bugs::{
-    Bug, Diff, Edit, FOLDER, Patch, Wrong, check, load, parse, parse_stage, select,
-};
+use grader::generate::bugs::{Bug, Edit, Patch};
 pub use hunt::{Finding, HuntResult, hunt};
 pub(crate) use table::{json, list, matrix, render};

@@ -12,8 +12,8 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail};
-use grader::model::markers;
 use grader::model::course::{Course, Stage};
+use grader::model::markers;
 use grader::model::tree::Files;
 use grader::model::workspace::Workspace;
 use grader::student::list::count;

@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
-use author::handout;
 use author::similar::partners;
 use grader::model::base::BASE;
 use grader::model::tree;
@@ -35,7 +34,7 @@ pub(super) fn run(
             folder.display()
         );
     }
-    handout::refuse_occupied(out)?;
+    grader::model::tree::refuse_occupied(out)?;
     let mut book = Gradebook::default();
     book.update(folder, &gradebook::Options { roster, ..Default::default() })?;
     let tracks = Tracks::of(Workspace::find(&here()?)?, own_raft)?;

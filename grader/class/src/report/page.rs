@@ -1,8 +1,8 @@
 //! Renders web pages: one for the class, and one for each submission. Each page is a single file
 //! without scripts, so it can be sent by mail, archived, and opened years later.
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use grader::grading::verdict::Status;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::histogram;
 use super::overview::Overview;

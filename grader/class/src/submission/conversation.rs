@@ -42,13 +42,8 @@ impl Grading<'_> {
         let build = |stage: &Stage, files: &Files| self.build_for_questions(stage, files);
         let course = (&self.workshop.workspace, &self.workshop.course, &self.stages[..]);
         let seed = seeds::draw(draw.as_bytes(), 1)[0];
-        let sheet = viva::sheet(
-            course,
-            (files, solved),
-            (&build, &self.runner),
-            seed,
-            self.progress,
-        );
+        let sheet =
+            viva::sheet(course, (files, solved), (&build, &self.runner), seed, self.progress);
         self.workshop.clean()?;
         // A sheet that the time limit has cut short must not count as made.
         if self.progress.is_cancelled() {

@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use class::record::Score;
-use grader::model::cut;
 use grader::model::build_folders::BuildFolders;
+use grader::model::cut;
 use grader::model::markers;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;

@@ -25,7 +25,11 @@ const CROWD: &str = "nodes 5;timeout n1;run;propose n1;run;cut n4 n5;hold n3;pro
 
 impl Page {
     pub fn of_book() -> Page {
-        Page(Browser::start(&grader::grading::view::chromium().expect("Chromium is installed"), 1280, 720))
+        Page(Browser::start(
+            &grader::grading::view::chromium().expect("Chromium is installed"),
+            1280,
+            720,
+        ))
     }
 
     pub fn visit(&mut self, page: &str) {

@@ -32,7 +32,7 @@ mod explain;
 mod graph;
 mod lists;
 
-use crate::failure::{Failure, Outcome};
+use crate::failure::Failure;
 use crate::history::History;
 use crate::linear::Violation;
 use graph::Graph;

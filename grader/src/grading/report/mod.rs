@@ -9,7 +9,7 @@
 //! counts, so you can check a score by hand (`--why-points`).
 
 pub mod explain;
-pub(crate) mod fit;
+pub mod fit;
 pub mod html;
 pub mod json;
 pub mod paint;

@@ -6,7 +6,6 @@ use anyhow::{Context, Result, bail};
 
 use super::{Answer, FILE, Sealed};
 use crate::generate::bugs::{self, Bug};
-use crate::model::markers;
 use crate::grading::cargo_build;
 use crate::grading::grade::{Options, Programs, runner, seeds, wanted};
 use crate::grading::report::fit::wrap;
@@ -16,6 +15,7 @@ use crate::grading::verdict::{Outcome, Status};
 use crate::model::base::BASE;
 use crate::model::course::{Course, Stage, Test};
 use crate::model::holes::{Holes, State};
+use crate::model::markers;
 use crate::model::tree::{self, Files, leave_out_authors_parts, refuse_occupied};
 use crate::model::workspace::Workspace;
 

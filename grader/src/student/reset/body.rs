@@ -6,8 +6,8 @@
 //! that makes the file parse is used, because it removes the least text. If there is none, the file
 //! has another error, and the body ends at the brace that is aligned with the signature.
 
-use crate::model::cut;
 use crate::model::base::CutBody;
+use crate::model::cut;
 
 /// The number of possible ends to try. Each attempt parses the whole file.
 const MAX_ENDS: usize = 64;

@@ -7,10 +7,10 @@
 use anyhow::{Result, bail};
 
 use super::Restored;
-use crate::model::cut::{self, Cut};
 use crate::model::base::Base;
 use crate::model::checkpoint::{Solved, name_stages};
 use crate::model::course::{Course, Hole, Stage};
+use crate::model::cut::{self, Cut};
 use crate::model::tree;
 use crate::model::workspace::Workspace;
 use crate::model::{markers, track};

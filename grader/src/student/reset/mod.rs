@@ -15,10 +15,10 @@ use std::fs;
 
 use anyhow::{Context, Result, bail};
 
-use crate::model::cut;
 use crate::model::base::{Base, CutBody};
 use crate::model::checkpoint::{Solved, name_stages};
 use crate::model::course::{Course, Hole, Stage};
+use crate::model::cut;
 use crate::model::track;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;

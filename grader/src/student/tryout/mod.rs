@@ -21,12 +21,12 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use crate::model::holes::stage_of;
 use crate::grading::cargo_build;
 use crate::grading::report::paint::{Paint, say};
 use crate::grading::report::progress::Progress;
 use crate::model::checkpoint::Solved;
 use crate::model::holes::Holes;
+use crate::model::holes::stage_of;
 use crate::model::track;
 use crate::model::workspace::Workspace;
 use rig::Rig;

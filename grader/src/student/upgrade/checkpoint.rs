@@ -12,11 +12,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Result, ensure};
 
 use super::Plan;
-use crate::model::holes::stage_of;
 use crate::grading::grade::{self, Options};
 use crate::grading::report::Standing;
 use crate::grading::report::progress::Progress;
 use crate::model::base::{BASE, Base};
+use crate::model::holes::stage_of;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 use crate::model::{holes, markers, outline};
@@ -49,8 +49,7 @@ pub(super) fn keep_passing(
         let source = format!("{folder}/src/");
         let texts = new.sources.iter().filter(|(path, _)| path.starts_with(&source));
         let holes = texts.flat_map(|(_, text)| markers::holes_in(text));
-        let stages: BTreeSet<String> =
-            holes.map(|id| stage_of(id).to_owned()).collect();
+        let stages: BTreeSet<String> = holes.map(|id| stage_of(id).to_owned()).collect();
         // On the track, no stage tests the course's Raft.
         let is_tested =
             |id: &String| course.stages.iter().any(|s| s.id == *id && s.package == package);

@@ -7,8 +7,8 @@ use std::{fmt, fs};
 use anyhow::{Context, Result, bail, ensure};
 
 use super::checkpoint::{self, Taken};
-use crate::model::cut::{self, Cut};
 use crate::model::base::{BASE, Base};
+use crate::model::cut::{self, Cut};
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 use crate::model::{given, markers, track};
@@ -72,11 +72,7 @@ pub struct Choices {
 ///
 /// # Errors
 /// One of them cannot be read, or the newer one is not a starter.
-pub fn plan(
-    workspace: &Workspace,
-    folder: &Path,
-    choices: Choices,
-) -> Result<(Plan, String)> {
+pub fn plan(workspace: &Workspace, folder: &Path, choices: Choices) -> Result<(Plan, String)> {
     let newer = Workspace::find(folder).context("the newer release cannot be used")?;
     let old = Base::read(workspace)?;
     let mut new = Base::read(&newer)

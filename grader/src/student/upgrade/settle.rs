@@ -9,10 +9,10 @@ use std::fs;
 
 use anyhow::{Context, Result};
 
-use crate::model::holes::stage_of;
 use crate::model::base::{BASE, Base};
 use crate::model::course::Course;
 use crate::model::holes::calls;
+use crate::model::holes::stage_of;
 use crate::model::releases::{self, Moves};
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
@@ -76,10 +76,10 @@ pub(crate) fn settle(workspace: &Workspace) -> Result<String> {
         let count =
             |calls: &[(String, usize)], id: &str| calls.iter().filter(|c| c.0 == id).count();
         let written = all.iter().filter(|(id, _)| count(&open, id) < count(&all, id));
-        begun.extend(written.filter_map(|(id, _)| stage_of(&course, id)));
+        begun.extend(written.filter_map(|(id, _)| stage_position(&course, id)));
     }
     let is_needed = |id: &str| {
-        let Some(stage) = stage_of(&course, id) else { return false };
+        let Some(stage) = stage_position(&course, id) else { return false };
         let package = &course.stages[stage].package;
         begun.range(stage..).any(|&later| course.stages[later].package == *package)
     };
@@ -111,6 +111,6 @@ fn name_for_copy(workspace: &Workspace, file: &str) -> String {
 }
 
 /// Returns the position of a hole's stage. The hole may be a former one.
-fn stage_of(course: &Course, hole: &str) -> Option<usize> {
+fn stage_position(course: &Course, hole: &str) -> Option<usize> {
     course.stages.iter().position(|stage| stage_of(hole) == stage.id)
 }

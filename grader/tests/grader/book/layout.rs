@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::read;
-use crate::support::pages::{browser, write_page};
+use crate::pages::{browser, write_page};
 
 const BODY: &str = r#"<main>
 <h2 id="step">Step</h2><p>Text.</p><details id="a"><summary>A</summary>A trap.</details>

@@ -22,7 +22,7 @@ pub fn scratch() -> PathBuf {
 
 /// Returns the folder for files that are written once, under a `OnceLock`, for several tests.
 pub fn shared_scratch() -> PathBuf {
-    Path::new(env!("CARGO_TARGET_TMPDIR")).join("grader").join("shared")
+    Path::new(env!("CARGO_TARGET_TMPDIR")).join(env!("CARGO_PKG_NAME")).join("shared")
 }
 
 /// A copy of the real course. It is deleted at the end, unless its test has failed.

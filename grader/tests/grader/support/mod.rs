@@ -1,8 +1,10 @@
 //! Helpers for the tests: a scratch copy of a course, functions that change it, and the program
-//! `grade`.
+//! `grade`. The tests of the crate `author` use them, too, with their own program.
 
 mod folders;
-pub mod pages;
+mod real;
+mod solving;
+pub mod steps;
 #[cfg(target_os = "linux")]
 pub mod terminal;
 mod times;
@@ -13,11 +15,14 @@ use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use author::handout::{Scope, starter};
-use grader::model::cut;
 use grader::model::build_folders::BuildFolders;
-use grader::model::tree::{self, Files};
+use grader::model::cut;
+use grader::model::tree;
+use grader::model::workspace::Workspace;
 
 pub use folders::{LargeCopy, scratch, shared_scratch};
+pub use real::{Trees, trees, written};
+pub use solving::{split_off_stage_2, write_put, write_stage_1, write_stage_2};
 use times::timeless;
 
 /// The limit of every wait. It only ends a hang, so it allows for a very busy machine.
@@ -39,7 +44,7 @@ impl Course {
     /// Creates a copy of the toy course for one test.
     pub fn toy(name: &str) -> Self {
         let root = scratch().join(name);
-        let files = tree::read_course(&manifest_dir().join("tests/toy")).expect("the toy is there");
+        let files = tree::read_course(&grader_dir().join("tests/toy")).expect("the toy is there");
         tree::sync(&root, &files).expect("scratch can be written");
         forget(&root);
         Course { root }
@@ -47,14 +52,27 @@ impl Course {
 
     /// Creates the starter of the toy course.
     pub fn toy_starter(name: &str) -> Self {
-        let reference = Self::toy(&format!("{name}-reference"));
+        Self::toy(&format!("{name}-reference")).handed_out(name, &Scope::default())
+    }
+
+    /// Creates a starter of this reference, in the test's folder `name`.
+    pub fn handed_out(&self, name: &str, scope: &Scope) -> Self {
+        let workspace = Workspace::find(&self.root).unwrap();
+        let files = starter(&workspace, &workspace.course().unwrap(), scope).unwrap();
         let root = scratch().join(name);
-        let workspace = grader::model::workspace::Workspace::find(&reference.root).unwrap();
-        let course = workspace.course().unwrap();
-        let files: Files = starter(&workspace, &course, &Scope::default()).unwrap();
         tree::sync(&root, &files).unwrap();
         forget(&root);
         Course { root }
+    }
+
+    /// Creates the checkpoint of this toy that has stage 1 solved.
+    pub fn checkpoint(&self, name: &str) -> Self {
+        self.handed_out(name, &Scope { checkpoint: Some("2".into()), ..Scope::default() })
+    }
+
+    /// Returns the folder, as an argument of a command.
+    pub fn path(&self) -> &str {
+        self.root.to_str().unwrap()
     }
 
     pub fn read(&self, file: &str) -> String {
@@ -88,7 +106,7 @@ impl Course {
     }
 
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_grade"));
+        let mut command = Command::new(crate::PROGRAM);
         command.args(arguments).current_dir(&self.root).stdin(Stdio::null());
         command.env("TINYKV_LANG", "en");
         self.build_folders().set(&mut command);
@@ -187,8 +205,10 @@ pub fn eventually(event: &str, has_happened: impl Fn() -> bool) {
     }
 }
 
-pub fn manifest_dir() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
+/// Returns the folder `grader` of this repository.
+pub fn grader_dir() -> &'static Path {
+    let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    folders.find(|folder| folder.join("course.toml").is_file()).expect("the crate is in `grader`")
 }
 
 impl Ran {

@@ -61,3 +61,28 @@ impl Terminal {
         ran(&output)
     }
 }
+
+/// Returns the output on a terminal of [`COLUMNS`], or `None` if the test is skipped.
+pub fn screen(course: &super::Course, arguments: &[&str]) -> Option<String> {
+    let mut command = course.command(arguments);
+    command.env("NO_COLOR", "1");
+    Some(Terminal::open(COLUMNS)?.run(command).out)
+}
+
+/// The width of a small terminal.
+pub const COLUMNS: u16 = 80;
+
+/// Runs a command that writes `name` into a folder with spaces. A terminal must show that path on a
+/// line of its own, and a pipe after the words `before`.
+pub fn assert_path_stays_whole(command: &str, name: &str, before: &str) {
+    let course = super::Course::toy("spaces");
+    let folder = course.root.join("OneDrive - State University/Distributed Systems");
+    let path = folder.join(name);
+    let path = path.to_str().unwrap();
+    let _ = std::fs::remove_dir_all(&folder);
+    let Some(screen) = screen(&course, &[command, path]) else { return };
+    assert!(screen.lines().any(|line| line == format!("    {path}")), "{screen}");
+    std::fs::remove_dir_all(&folder).unwrap();
+    let piped = course.grade(&[command, path]).out;
+    assert!(piped.contains(&format!("{before} {path}")), "{piped}");
+}

@@ -9,8 +9,7 @@ use grader::model::workspace::Workspace;
 use grader::student::upgrade;
 
 use super::{LIB, hand_out, handed_out, merge_only, releases};
-use crate::student::write_stage_1;
-use crate::support::{Course, ran, scratch};
+use crate::support::{Course, ran, scratch, write_stage_1};
 
 const CHAPTER: &str = "docs/src/chapter-1.md";
 const CARRIED: &str = "grader/carried.json";
@@ -26,7 +25,11 @@ pub fn fresh(name: &str, change: impl Fn(&Course)) -> (Course, String) {
 /// Starts an upgrade, and stops before the first file changes.
 pub fn interrupt(old: &Course, newer: &str) {
     let workspace = Workspace::find(&old.root).unwrap();
-    upgrade::prepare(&workspace, &upgrade::plan(&workspace, newer.as_ref(), upgrade::Choices::default()).unwrap().0).unwrap();
+    upgrade::prepare(
+        &workspace,
+        &upgrade::plan(&workspace, newer.as_ref(), upgrade::Choices::default()).unwrap().0,
+    )
+    .unwrap();
 }
 
 #[test]
@@ -80,7 +83,7 @@ fn a_moved_file_does_not_replace_the_students_own_copy() {
 
 #[test]
 fn work_in_a_crate_that_the_workspace_does_not_list_is_a_conflict() {
-    let (old, newer) = fresh("upgrade-unlisted", crate::waiting::split_off_stage_2);
+    let (old, newer) = fresh("upgrade-unlisted", crate::support::split_off_stage_2);
     old.write("scans/src/lib.rs", "// my work\n");
     let upgraded = old.grade(&["upgrade", &newer]);
     assert_eq!(old.read("scans/src/lib.rs"), "// my work\n");
@@ -110,8 +113,7 @@ fn nothing_is_written_through_a_link() {
 #[test]
 fn a_checkpoint_does_not_replace_sources_behind_a_link() {
     let (old, _) = fresh("checkpoint-links", |_| {});
-    let reference = Course::toy("checkpoint-links/reference");
-    reference.grade(&["handout", "../checkpoint", "--checkpoint", "2"]).ends(0);
+    Course::toy("checkpoint-links/reference").checkpoint("checkpoint-links/checkpoint");
     fs::rename(old.root.join("kv/src"), old.root.join("../sources")).unwrap();
     symlink("../../sources", old.root.join("kv/src")).unwrap();
     let mine = old.read(LIB);

@@ -4,7 +4,7 @@
 
 use std::fs;
 
-use crate::support::{Course, manifest_dir};
+use crate::support::{Course, grader_dir};
 
 const IN_WORKSPACE: [&str; 3] = ["grader/base.json", "grader/carried.json", "kv/src/lib.rs"];
 const IN_SCRATCH: [&str; 7] = [
@@ -18,7 +18,7 @@ const IN_SCRATCH: [&str; 7] = [
 ];
 
 fn sample(file: &str) -> String {
-    fs::read_to_string(manifest_dir().join("tests/released/0.1.26").join(file)).unwrap()
+    fs::read_to_string(grader_dir().join("tests/released/0.1.26").join(file)).unwrap()
 }
 
 /// The student's first put of a key wins. The test for that mistake came with the upgrade.

@@ -165,7 +165,6 @@ fn prepare(job: Job, kv: &Engine, log: Arc<RedbLog>) -> Result<Work<'_>> {
             }
             installation(kv, &mut batch, true, false)?
         }
-        other => panic!("this adapter is older than the suite: {other:?}"),
     };
     kv.write(&batch, Durability::Immediate)?;
     Ok(work)

@@ -42,7 +42,6 @@ impl Subjects {
                 self.store.insert(store).handle(input)
             }
             Input::Job(job, failing_call) => job::run(job, failing_call),
-            other => panic!("this adapter is older than the suite: {other:?}"),
         }
     }
 }

@@ -161,7 +161,6 @@ impl PeerUnderTest {
                 self.ready_without_a_write(Vec::from_iter(state), &mut round)?;
             }
             ToPeer::FailStorage => self.peer.node_mut().is_damaged = true,
-            other => panic!("this adapter is older than the suite: {other:?}"),
         }
         Ok(self.finish(round))
     }

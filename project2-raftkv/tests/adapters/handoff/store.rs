@@ -69,7 +69,6 @@ impl StoreUnderTest {
                 let value = self.kv.snapshot()?.get(CF_DEFAULT, &raw_key(key.as_bytes()))?;
                 report.data = value.unwrap_or_default().into();
             }
-            other => panic!("this adapter is older than the suite: {other:?}"),
         }
         Ok(report)
     }

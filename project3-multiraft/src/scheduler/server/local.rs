@@ -146,8 +146,7 @@ impl LocalGroup {
         let advertise_addr = Some(address.to_owned());
         let settings = Settings { addr, advertise_addr, data, ..self.settings.clone() };
         let pages_of = self.pages_of.get_mut().unwrap_or_else(PoisonError::into_inner);
-        self.members[n] =
-            Some(Scheduler::start(&settings, pages_of).await?);
+        self.members[n] = Some(Scheduler::start(&settings, pages_of).await?);
         self.publish();
         Ok(())
     }

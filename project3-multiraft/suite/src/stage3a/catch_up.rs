@@ -164,8 +164,7 @@ fn no_proposals_while_the_leader_hands_over(run: &mut World) -> Outcome {
     expect_closed(&mut node, why)?;
     let _ = node.propose_change(&remove(2))?;
     expect_changes(&mut node, &[], why)?;
-    let brought =
-        vec![raft_harness::messages::entry(0, 0, b"x"), change_entry(0, 0, &remove(2))];
+    let brought = vec![raft_harness::messages::entry(0, 0, b"x"), change_entry(0, 0, &remove(2))];
     node.deliver(&forward(2, 1, brought).into())?;
     expect::status(&mut node, "still at the same last index", why, |s| s.last_index == last)
 }

@@ -1,9 +1,7 @@
 //! Entering a joint configuration.
 
 use proto::eraftpb::ConfChangeTransition;
-use raft_harness::members::{
-    Change, add, add_learner, at_once, at_once_until_told, joint, remove,
-};
+use raft_harness::members::{Change, add, add_learner, at_once, at_once_until_told, joint, remove};
 use raft_harness::messages::accepted;
 use raft_harness::protocol::RaftNode;
 use raft_harness::world::{Lab, Setup, World, expect};

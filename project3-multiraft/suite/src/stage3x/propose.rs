@@ -38,8 +38,7 @@ fn a_group_moves_in_one_change(run: &mut World) -> Outcome {
     net.change(1, &the_move())?;
     net.beats(1)?;
     let why = "n1 leads the change from {n1 n2 n3} to {n1 n4 n5}";
-    let both =
-        raft_harness::members::changed_at_once(&conf_state([1, 2, 3], []), &the_move());
+    let both = raft_harness::members::changed_at_once(&conf_state([1, 2, 3], []), &the_move());
     for id in 1..=5 {
         net.expect_conf(id, &both.clone().unwrap_or_default(), why)?;
     }

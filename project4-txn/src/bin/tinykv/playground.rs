@@ -137,7 +137,8 @@ async fn serve(args: &Args, scratch: &mut Option<TempDir>) -> Result<(), AnyErro
     };
     let (control, mut commands) = Control::new(links)?;
     let (served, shown) = (control.clone(), collector.clone());
-    let of_scheduler = move |driver| dashboard::of_playground(driver, served.clone(), shown.clone());
+    let of_scheduler =
+        move |driver| dashboard::of_playground(driver, served.clone(), shown.clone());
     let pages = Pages { scheduler: Box::new(of_scheduler), store: dashboard::of_store };
     let start = Playground::start(config, pages, &mut interrupted);
     let Some(mut playground) = start.await? else { return Ok(()) };

@@ -24,7 +24,8 @@ pub async fn scheduler(
     };
     let collect = |scheduler: &Scheduler| {
         // The collector is a client, so it uses the address that the certificate names.
-        let public = settings.advertise_addr.clone().unwrap_or_else(|| scheduler.addr().to_string());
+        let public =
+            settings.advertise_addr.clone().unwrap_or_else(|| scheduler.addr().to_string());
         collector.clone().start(public, settings.security.clone())
     };
     run_scheduler(settings, pages, collect).await

@@ -12,11 +12,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use anyhow::{Context, Result, anyhow};
-use grader::model::cut;
 use grader::grading::grade::Options;
 use grader::grading::report::progress::Progress;
 use grader::grading::verdict::Status;
 use grader::model::course::{Course, Stage, Test};
+use grader::model::cut;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 use grader::student::list::count;

@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
-use interop::binary;
 use grader::grading::view::chromium;
+use interop::binary;
 use interop::browser::Browser;
 use serde_json::json;
 

@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use grader::model::cut::{Cut, cut_some};
-use grader::model::markers;
 use grader::grading::cargo_build;
 use grader::model::course::{Course, Stage};
+use grader::model::cut::{Cut, cut_some};
+use grader::model::markers;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 use grader::model::{holes, manifest};

@@ -5,7 +5,7 @@
 
 use grader::model::markdown;
 
-use super::sections::{self, Section};
+use super::sections::Section;
 use super::twins::{Lag, Twins, anchor_before, find};
 
 /// Returns the names and the marked Markdown of the Chinese pages.

@@ -14,9 +14,7 @@ use sim::link::Link;
 use sim::seam::Protocol;
 
 use crate::messages::{Packet, accepted, decode, vote};
-use crate::protocol::{
-    self as node, Config, Durable, Level, RaftNode, ReadyOut, Role, Status,
-};
+use crate::protocol::{self as node, Config, Durable, Level, RaftNode, ReadyOut, Role, Status};
 use crate::world::{Lab, Setup, expect};
 
 /// The number of Readys after which [`Driver::settle`] gives up. The tests need fewer than five.
@@ -208,7 +206,7 @@ impl<'w, 'a> Driver<'w, 'a> {
     }
 
     /// Takes a Ready, if there is one. Unless `Advance` follows, the Ready is dropped.
-    pub(crate) fn ready(&mut self) -> Outcome<Option<ReadyOut>> {
+    pub fn ready(&mut self) -> Outcome<Option<ReadyOut>> {
         match self.ask(Input::Node(node::Input::Ready))? {
             Effect::Node(node::Effect::Ready(ready)) => Ok(Some(*ready)),
             Effect::Node(node::Effect::Idle) => Ok(None),
@@ -242,7 +240,7 @@ impl<'w, 'a> Driver<'w, 'a> {
 }
 
 /// Returns an environment whose nodes start with these settings.
-pub(crate) fn lab_with<'w>(run: &'w mut Tester<'_>, settings: &'static [Setting]) -> Lab<'w> {
+pub fn lab_with<'w>(run: &'w mut Tester<'_>, settings: &'static [Setting]) -> Lab<'w> {
     Lab::over(run, move |link| Box::new(WithSettings { link, settings }))
 }
 

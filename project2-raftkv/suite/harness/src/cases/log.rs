@@ -91,11 +91,7 @@ fn observe(bench: &mut Bench<'_, '_>, case: &Case) -> Outcome<Call> {
 }
 
 /// Runs all cases, the shortest first, and applies the checks after the last commit of each.
-pub fn check_all(
-    run: &mut Tester<'_>,
-    checks: &[Check<Call>],
-    mut cases: Vec<Case>,
-) -> Outcome {
+pub fn check_all(run: &mut Tester<'_>, checks: &[Check<Call>], mut cases: Vec<Case>) -> Outcome {
     cases.sort_by_key(|case| case.iter().map(Vec::len).sum::<usize>());
     let mut checks = Checks::new(checks);
     let mut bench = Bench::new(run)?;

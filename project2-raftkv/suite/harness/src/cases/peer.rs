@@ -81,8 +81,7 @@ pub struct Cases {
 }
 
 /// The steps that make the peer a leader, whose first entry is not durable yet.
-pub const ELECTION: &[Step] =
-    &[Step::Campaigns, Step::Ready, Step::Syncs, Step::Wins, Step::Ready];
+pub const ELECTION: &[Step] = &[Step::Campaigns, Step::Ready, Step::Syncs, Step::Wins, Step::Ready];
 
 /// Formats the calls of a case for its failure.
 fn story(start: &str, inputs: &[Input]) -> Vec<String> {
@@ -132,11 +131,7 @@ fn prepare(bench: &mut Bench<'_, '_>, disk: Disk) -> Outcome<(Image, u64)> {
 }
 
 /// Runs all cases, the shortest of each start first, and applies all checks to each call.
-pub fn check_all(
-    run: &mut Tester<'_>,
-    checks: &[Check<History>],
-    all: Vec<Cases>,
-) -> Outcome {
+pub fn check_all(run: &mut Tester<'_>, checks: &[Check<History>], all: Vec<Cases>) -> Outcome {
     let mut checks = Checks::new(checks);
     let count = all.iter().map(|cases| cases.steps.len()).sum();
     for Cases { members, disk, mut steps } in all {

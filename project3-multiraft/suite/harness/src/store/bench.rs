@@ -264,10 +264,7 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Delivers a snapshot without the messages before it, and settles.
-    pub fn receive_parts(
-        &mut self,
-        SentSnapshot { from, parts, .. }: SentSnapshot,
-    ) -> Outcome {
+    pub fn receive_parts(&mut self, SentSnapshot { from, parts, .. }: SentSnapshot) -> Outcome {
         let part = |bytes| Event::Message { from, channel: Channel::Snapshot, bytes };
         self.together(parts.into_iter().map(part).collect())
     }
@@ -447,13 +444,7 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Checks the range of a region. The empty key means no bound.
-    pub fn expect_range(
-        &self,
-        region: u64,
-        keys: [&[u8]; 2],
-        what: &str,
-        fact: &str,
-    ) -> Outcome {
+    pub fn expect_range(&self, region: u64, keys: [&[u8]; 2], what: &str, fact: &str) -> Outcome {
         let [start, end] = keys.map(|key| if key.is_empty() { Vec::new() } else { boundary(key) });
         let fact = format!("{fact}; so r{region} is {}", notation::range(&start, &end));
         let seen = self.view(region).and_then(|view| view.range.clone());

@@ -52,11 +52,7 @@ pub fn gone(cluster: &mut TestCluster<'_, '_>, node: u64, span: u64) -> Outcome 
 
 /// Removes and destroys n3's peer while n2 is cut off, perhaps with a power cut. Then n2 comes back
 /// and can reach only n3.
-pub fn is_not_recreated(
-    mut cluster: TestCluster<'_, '_>,
-    cut: Option<Cut>,
-    fact: &str,
-) -> Outcome {
+pub fn is_not_recreated(mut cluster: TestCluster<'_, '_>, cut: Option<Cut>, fact: &str) -> Outcome {
     cluster.make(b"", Goal::Lead(1))?;
     cluster.put(b"a", b"1")?;
     let away = cluster.world.fault(Fault::Isolate(Who::Node(2)), None)?;

@@ -134,7 +134,7 @@ pub fn awaited_snapshot(calls: &[Call], member: u64) -> Option<u64> {
 }
 
 /// Returns the last entry and the members of the snapshot in this message.
-pub(crate) fn place_of(message: &Message) -> SnapshotMetadata {
+pub fn place_of(message: &Message) -> SnapshotMetadata {
     message.snapshot.as_ref().and_then(|snapshot| snapshot.metadata.clone()).unwrap_or_default()
 }
 

@@ -16,7 +16,7 @@ use proto::eraftpb::Message;
 use sim::contract::{Checks, begin_small_case};
 use sim::failure::Outcome;
 
-pub(crate) use call::place_of;
+pub use call::place_of;
 pub use call::{Call, Event, History, Ready, Released, State, awaited_snapshot};
 
 use crate::world::{Lab, Setup, World};
@@ -144,7 +144,7 @@ pub fn check_all(run: &mut World, checks: &[Check], cases: Vec<Case>) -> Outcome
 }
 
 /// Works like [`check_all`], in a given environment.
-pub(crate) fn check_all_in(lab: &Lab, checks: &[Check], mut cases: Vec<Case>) -> Outcome {
+pub fn check_all_in(lab: &Lab, checks: &[Check], mut cases: Vec<Case>) -> Outcome {
     // The cases draw different timeouts, so that a wrong timer does not hide behind one of them.
     // The seed of the run has no part in that, because it must not change the verdict.
     for (seed, case) in (1..).zip(&mut cases) {

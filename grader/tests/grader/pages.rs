@@ -5,9 +5,9 @@ use std::panic::catch_unwind;
 
 use sim_base::skip::skip;
 
-use super::scratch;
-use grader::grading::view::chromium;
 use crate::browser::Browser;
+use crate::support::scratch;
+use grader::grading::view::chromium;
 
 /// Starts a browser with a page of this size. Returns `None` if the test is skipped instead.
 pub fn browser(width: u32, height: u32) -> Option<Browser> {

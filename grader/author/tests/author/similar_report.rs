@@ -3,9 +3,6 @@
 
 use std::ops::RangeInclusive;
 
-use author::similar::{report, similar};
-use grader::grading::report::paint::Paint;
-use grader::model::workspace::Workspace;
 use serde::Deserialize;
 use sim_base::rng::Rng;
 
@@ -286,7 +283,7 @@ fn the_page_has_all_rows_and_the_code_of_each_lists_first_hundred() {
 }
 
 #[test]
-fn json_and_programs_get_every_pair_beside_the_same_report() {
+fn json_gets_every_pair_beside_the_same_report() {
     let course = course("complete", &hole("1.get", &functions("a b")));
     for student in ["ada", "bo", "cy", "di"] {
         submit(&course, student, &functions(&format!("a c {student}")));
@@ -296,16 +293,6 @@ fn json_and_programs_get_every_pair_beside_the_same_report() {
     assert_eq!(compare(&course, &["--out", "page.html", "--json", "out.json"]).out, text);
     assert_eq!(course.read("page.html"), page);
     assert_eq!(pairs(&course).iter().filter(|pair| !pair.spans.is_empty()).count(), 6 + 4);
-
-    let workspace = Workspace::find(&course.root).unwrap();
-    let class = course.root.join("class");
-    let mut found = similar(&workspace, &workspace.course().unwrap(), &class, &[]).unwrap();
-    assert_eq!(author::similar::compare::pairs(&found.corpus).len(), 6 + 4);
-    assert_eq!(found.pairs.len(), 6 + 4);
-    assert_eq!(report::text(&found, Paint::PLAIN), text);
-    assert_eq!(report::page(&found), page);
-    found.pairs.retain(|pair| pair.left != 0);
-    assert!(!report::text(&found, Paint::PLAIN).contains("ada"));
 }
 
 #[test]
@@ -407,7 +394,9 @@ fn a_row_with_a_long_path_fits_a_terminal() {
     for student in ["Zoë Müller (zoe)", "Ada Byron (ada)"] {
         course.write(&format!("class/{student}/{PATH}"), &function("a"));
     }
-    let Some(screen) = crate::widths::screen(&course, &["similar", "class"]) else { return };
+    let Some(screen) = crate::support::terminal::screen(&course, &["similar", "class"]) else {
+        return;
+    };
     assert!(screen.lines().all(|line| line.chars().count() <= 80), "{screen}");
     assert!(screen.contains(&format!("{PATH}:1-{LINES}")), "{screen}");
 }

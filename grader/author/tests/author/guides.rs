@@ -63,7 +63,7 @@ fn a_guide_without_a_function_is_reported() {
 #[test]
 fn the_reference_documents_contracts_and_not_help() {
     let workspace =
-        grader::model::workspace::Workspace::find(crate::support::manifest_dir()).unwrap();
+        grader::model::workspace::Workspace::find(crate::support::grader_dir()).unwrap();
     for (_, hole) in workspace.course().unwrap().holes() {
         let text = workspace.read(&hole.file).unwrap();
         assert!(!text.contains("You will need"), "{}: move the help to grader/guides", hole.file);

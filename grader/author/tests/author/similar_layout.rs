@@ -8,8 +8,7 @@ use grader::model::tree::{Files, is_source, read_course};
 use sim_base::rng::Rng;
 
 use crate::similar_report::{paired, pairs};
-use crate::support::Course;
-use crate::track::{trees, written};
+use crate::support::{Course, trees, written};
 
 fn texts(code: &str, given: &BTreeSet<String>) -> Vec<String> {
     tokens(code, given).unwrap().into_iter().map(|token| token.text).collect()

@@ -54,7 +54,7 @@ fn a_course_that_starts_at_a_checkpoint_tests_the_solved_stages_on_request() {
     started.ends(0).says("Solved: 1.").says("if you name it: cargo grade 1").omits("neither");
     mine.grade(&[]).ends(1).omits("A map").says("total 0/1 0.0/4").says("first hole 2.scan");
     mine.grade(&["1"]).ends(0).says("3/3").omits("is done");
-    crate::finishing::write_stage_2(&mine);
+    crate::support::write_stage_2(&mine);
     mine.grade(&[])
         .ends(0)
         .says("Stage 2 is done: 4 points.")
@@ -73,7 +73,7 @@ fn a_course_that_starts_at_a_checkpoint_tests_the_solved_stages_on_request() {
 
 #[test]
 fn a_reader_of_raft_or_transactions_gets_no_earlier_stage_to_grade() {
-    let trees = crate::track::trees();
+    let trees = crate::support::trees();
     for (name, (reference, _), checkpoint, graded) in [
         ("raft", &trees.track, "2aa", "0 2AA 2AB 2AC 2B 2CA 2CB 3A 3B 3C 4A 4B 4C 2X 3X 4D"),
         ("transactions", &trees.holes, "4a", "0 4A 4B 4C 4D"),

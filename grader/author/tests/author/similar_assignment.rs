@@ -4,8 +4,7 @@ use grader::model::cut::{Cut, cut_some};
 use grader::model::tree::read_course;
 
 use crate::similar_report::{functions, paired, pairs};
-use crate::support::{Course, LargeCopy, Ran};
-use crate::track::{trees, written};
+use crate::support::{Course, LargeCopy, Ran, trees, written};
 
 const STORE: &str = "project2-raftkv/src/mine.rs";
 const RAFT: &str = "project2-raftkv/raft/src/mine.rs";
@@ -126,7 +125,7 @@ fn one_large_file_of_a_crate_is_not_a_checkpoint() {
     course.write("kv/src/large.rs", &marked(&large));
     course.write("kv/src/small.rs", &marked(&functions("o")));
     // With a second crate, the whole work has too little of the checkpoint.
-    crate::waiting::split_off_stage_2(&course);
+    crate::support::split_off_stage_2(&course);
     course.write("scans/src/lib.rs", &marked(&functions("p q r s t u v w")));
     course.write("class/ada/kv/src/large.rs", &large);
     course.write("class/ada/scans/src/lib.rs", "");

@@ -1,6 +1,6 @@
 //! Tests bugs written as find-and-replace edits: when they apply, and the messages for authors.
 
-use author::zoo::{Patch, parse_stage};
+use grader::generate::bugs::{Patch, parse_stage};
 use grader::model::tree::Files;
 
 use crate::support::{Course, bug, patch, scratch};

@@ -131,7 +131,7 @@ fn a_sweep_saves_no_seeds_after_an_edit() {
 #[test]
 fn a_catch_is_not_remembered_for_sources_that_changed_during_the_hunt() {
     let course = Course::toy("zoo-edit");
-    crate::waiting::split_off_stage_2(&course);
+    crate::support::split_off_stage_2(&course);
     let manifest = course.read("kv/Cargo.toml").replace("name = \"kv\"", "name = \"scans\"");
     course.write("scans/Cargo.toml", &manifest);
     course.write("scans/src/lib.rs", &course.read(LIB));

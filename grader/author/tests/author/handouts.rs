@@ -139,3 +139,23 @@ fn a_path_through_a_missing_folder_does_not_reach_existing_files() {
     }
     course.grade(&["handout", "kv/../new/starter"]).ends(0);
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_path_with_spaces_has_its_own_line_only_on_a_terminal() {
+    crate::support::terminal::assert_path_stays_whole("handout", "my tinykv", "The starter is in");
+}
+
+#[test]
+fn a_starter_does_not_depend_on_the_language_of_its_maker() {
+    let course = Course::toy("language");
+    course.write("docs/src/zh/chapter-1.md", "# 一\n");
+    let [chinese, english] = ["zh", "en"].map(|language| {
+        let folder = crate::support::scratch().join(language);
+        let _ = std::fs::remove_dir_all(&folder);
+        let mut command = course.command(&["handout", folder.to_str().unwrap()]);
+        assert!(command.env("TINYKV_LANG", language).output().unwrap().status.success());
+        grader::model::tree::read_course(&folder).unwrap()
+    });
+    assert!(chinese == english);
+}

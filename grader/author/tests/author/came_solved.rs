@@ -7,9 +7,7 @@ use author::handout::{Scope, starter};
 use grader::model::cut::{Cut, cut_some};
 use grader::model::tree::Files;
 
-use crate::finishing::write_stage_2;
-use crate::support::{Course, LargeCopy, patch, scratch};
-use crate::track::{trees, written};
+use crate::support::{Course, LargeCopy, patch, scratch, trees, write_stage_2, written};
 
 const LIB: &str = "kv/src/lib.rs";
 const NO_POINTS: &str = "No points for stage 1, which came solved.";

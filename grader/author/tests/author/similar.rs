@@ -1,14 +1,12 @@
 //! Tests the search for similar submissions and the viva. A copy is found even if names differ, and
 //! code that all students need is ignored. The answer of a viva question is the real behaviour.
 
-use author::similar::corpus;
 use author::similar::tokens::{names, tokens};
 use author::similar::winnow::{RUN, WINDOW, prints};
-use grader::model::cut::{Cut, cut_some};
 use grader::grading::grade::Options;
 use grader::grading::report::progress::Progress;
+use grader::model::cut::{Cut, cut_some};
 use grader::model::track::{CORE_SOURCES, replaces};
-use grader::model::workspace::Workspace;
 
 use crate::similar_report::{functions, paired, pairs};
 use crate::support::Course;
@@ -137,10 +135,6 @@ fn the_reference_other_years_and_the_zoo_are_compared_too() {
     // Right code can have a bug's few tokens, too, so only programs are told.
     let json: serde_json::Value = serde_json::from_str(&course.read("out.json")).unwrap();
     assert_eq!(json["mistakes"], serde_json::json!([{"who": "eve", "bug": "1-01", "share": 1.0}]));
-    let workspace = Workspace::find(&course.root).unwrap();
-    let class = course.root.join("class");
-    let found = author::similar::similar(&workspace, &workspace.course().unwrap(), &class, &[]);
-    assert_eq!(found.unwrap().carriers.len(), 1);
 }
 
 #[test]
@@ -238,7 +232,7 @@ fn a_viva_asks_about_submitted_code_and_runs_it_for_the_answers() {
 
 #[test]
 fn a_viva_on_the_track_asks_about_the_students_own_functions() {
-    let reference = &crate::track::trees().track.0;
+    let reference = &crate::support::trees().track.0;
     let (course, path) = (reference.course().unwrap(), "project2-raftkv/own-raft/src/node.rs");
     let helper = "fn helper(x: bool) { if x {} }";
     let text = "impl Raft for Node { fn start() -> Self { Node {} } }\n".to_owned() + helper;
@@ -253,7 +247,7 @@ fn a_viva_on_the_track_asks_about_the_students_own_functions() {
         (course.select(&["2aa".into()]).unwrap(), [(path.into(), text.into())].into());
     author::viva::sheet(
         (reference, &course, &stages),
-        &sources,
+        (&sources, &grader::model::checkpoint::Solved::default()),
         (&build, &runner),
         1,
         &Progress::silent(),
@@ -283,9 +277,9 @@ fn a_checkpoint_is_left_out_only_for_the_students_who_took_it() {
 
 #[test]
 fn one_run_compares_both_tracks() {
-    let reference = &crate::track::trees().holes.0;
+    let reference = &crate::support::trees().holes.0;
     let files = grader::model::tree::read_course(&reference.root).unwrap();
-    let course = crate::track::written("similar", &files);
+    let course = crate::support::written("similar", &files);
     let [core, own] =
         ["raft/src/election", "own-raft/src/node"].map(|f| format!("project2-raftkv/{f}.rs"));
     let election = cut_some(&course.read(&core), Cut::Starter, &|id| !replaces(id)).unwrap();
@@ -312,9 +306,9 @@ fn one_run_compares_both_tracks() {
 
 #[test]
 fn an_empty_folder_does_not_put_a_viva_on_the_track() {
-    let (reference, starter) = &crate::track::trees().holes;
+    let (reference, starter) = &crate::support::trees().holes;
     let files = grader::model::tree::read_course(&reference.root).unwrap();
-    let course = crate::track::written("empty-folder", &files);
+    let course = crate::support::written("empty-folder", &files);
     // Ada's Raft came solved, so there is nothing to build.
     let sources = starter.iter().filter(|(path, _)| path.starts_with(CORE_SOURCES));
     for (path, text) in sources {
@@ -342,10 +336,4 @@ fn one_copied_file_in_an_untouched_starter_is_not_a_checkpoint() {
     course.write(&format!("class/ada/{COPIED}"), &solution);
     let ran = course.grade(&["similar", "class", "--checkpoint", "2"]);
     ran.ends(0).says("ada reference").omits("is left out for");
-
-    // Programs still get the untouched file.
-    let workspace = Workspace::find(&course.root).unwrap();
-    let read = corpus::read(&workspace, &workspace.course().unwrap(), &class, &[]).unwrap();
-    let untouched = read.works[0].sources.iter().find(|source| source.path == LIB).unwrap();
-    assert!(untouched.text.contains("pub struct Store") && !untouched.tokens.is_empty());
 }
