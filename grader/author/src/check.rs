@@ -83,7 +83,7 @@ pub fn check(workspace: &Workspace) -> Result<Vec<Complaint>> {
 ///
 /// # Errors
 /// A program does not build.
-pub fn check_programs(
+pub(crate) fn check_programs(
     workspace: &Workspace,
     course: &Course,
     progress: &Progress,

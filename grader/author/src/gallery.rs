@@ -34,7 +34,7 @@ pub struct Picture {
 }
 
 /// All pictures, in the order of the book.
-pub const PICTURES: [Picture; 9] = [
+pub(crate) const PICTURES: [Picture; 9] = [
     Picture {
         name: "figure-8",
         bug: Some("2AB-01"),

@@ -66,7 +66,7 @@ pub struct Climbed {
 ///
 /// # Errors
 /// The copy cannot be created or built, or the records of the gates cannot be read.
-pub fn climb(
+pub(crate) fn climb(
     workspace: &Workspace,
     course: &Course,
     options: &Options,

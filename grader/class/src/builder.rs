@@ -217,7 +217,7 @@ impl Workshop {
     ///
     /// # Errors
     /// A judge does not build.
-    pub fn make_judges(&mut self, stages: &[&Stage], progress: &Progress) -> Result<()> {
+    pub(crate) fn make_judges(&mut self, stages: &[&Stage], progress: &Progress) -> Result<()> {
         let wanted = Wanted {
             judges: stages.iter().map(|s| (s.suite.clone(), s.judge.clone())).collect(),
             ..Wanted::default()

@@ -87,7 +87,7 @@ impl Intake {
     }
 
     /// Returns a reader for a command that gives no points, so that solved stages need no review.
-    pub fn without_points(self) -> Self {
+    pub(crate) fn without_points(self) -> Self {
         Intake { scored: Vec::new(), ..self }
     }
 
@@ -112,7 +112,7 @@ impl Intake {
 
     /// Returns a record for merged sources. It names today's release, this track and the holes that
     /// came `solved`, and has no text to merge again.
-    pub fn short_record(&self, solved: &Solved) -> Base {
+    pub(crate) fn short_record(&self, solved: &Solved) -> Base {
         let mut others = self.base.others.clone();
         others.retain(|path, _| path == track::FILE);
         let markers: String =

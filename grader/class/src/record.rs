@@ -255,7 +255,7 @@ pub fn load(out: &Path, wanted: impl Fn(&str) -> bool) -> Result<Vec<Score>> {
 }
 
 /// Reads the times of the submissions in a report folder.
-pub fn load_times(out: &Path, scores: &[Score]) -> Vec<Times> {
+pub(crate) fn load_times(out: &Path, scores: &[Score]) -> Vec<Times> {
     let of = |score: &Score| {
         let text = fs::read(score_file(out, &score.id).with_file_name("times.json")).ok()?;
         serde_json::from_slice(&text).ok()

@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 use crate::text::decode;
 
 /// The default number of derived seeds.
-pub const DRAWN: usize = 3;
+pub(crate) const DRAWN: usize = 3;
 
 /// The first words in the file of an exam's secret.
 pub(crate) const OF_EXAM: &str = "The secret of the exam ";

@@ -296,7 +296,7 @@ impl Grading<'_> {
     ///
     /// # Errors
     /// The reference does not build.
-    pub fn lay_tripwires(&mut self, reference: &Score) -> Result<()> {
+    pub(crate) fn lay_tripwires(&mut self, reference: &Score) -> Result<()> {
         let mut nothing = self.blank("", GradingResult::Graded);
         let mut found = BTreeMap::new();
         for package in self.packages() {

@@ -19,7 +19,7 @@ use crate::record::{Score, StageScore, TestScore};
 use crate::report::shown;
 
 /// The share of a stage's points for the tests on the student's own earlier projects.
-pub const OWN: f64 = 0.1;
+pub(crate) const OWN: f64 = 0.1;
 /// The share of a test's credit for the hidden seeds, if there are any.
 pub const HIDDEN: f64 = 0.1;
 

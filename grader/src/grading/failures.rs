@@ -69,7 +69,7 @@ pub fn record(workspace: &Workspace, course: &Course, report: &Report) {
 }
 
 /// Notes that a failure is being explained. Returns true if the explanation should have its hint.
-pub fn note_explanation(workspace: &Workspace, test: &TestReport) -> bool {
+pub(crate) fn note_explanation(workspace: &Workspace, test: &TestReport) -> bool {
     note(workspace, test, true)
 }
 

@@ -119,7 +119,7 @@ impl Programs {
     }
 
     /// The program that lists the tests.
-    pub fn speaker(&self) -> &Path {
+    pub(crate) fn speaker(&self) -> &Path {
         self.judge.as_ref().unwrap_or(&self.test)
     }
 }

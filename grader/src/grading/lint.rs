@@ -39,7 +39,7 @@ pub(crate) fn is_about_determinism(test: &str) -> bool {
 }
 
 /// Returns the lines that may have caused the explained failure.
-pub fn of_report(workspace: &Workspace, course: &Course, report: &Report) -> Vec<String> {
+pub(crate) fn of_report(workspace: &Workspace, course: &Course, report: &Report) -> Vec<String> {
     let failure = report.first_open().and_then(|stage| stage.failures().first().copied());
     let Some(test) = failure else { return Vec::new() };
     let Ok((stage, _)) = course.test(&test.name) else { return Vec::new() };

@@ -119,7 +119,7 @@ pub fn programs(
 /// Returns the full description of a test, which is compiled into the suite. It comes from the
 /// student's test program. If that does not compile, it comes from the judge, which contains no
 /// student code.
-pub fn long_form(
+pub(crate) fn long_form(
     workspace: &Workspace,
     course: &Course,
     (stage, test): (&Stage, &Test),

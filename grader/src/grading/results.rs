@@ -216,7 +216,7 @@ impl Results {
     }
 
     /// Returns true if the test did not pass in its last run.
-    pub fn is_red(&self, test: &str) -> bool {
+    pub(crate) fn is_red(&self, test: &str) -> bool {
         self.tests.get(test).is_some_and(|found| !found.green)
     }
 

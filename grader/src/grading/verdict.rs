@@ -125,7 +125,7 @@ struct Line {
 }
 
 /// The beginning of a verdict line, which distinguishes it from other output.
-pub const LINE: &str = "{\"tinykv_verdict\":";
+pub(crate) const LINE: &str = "{\"tinykv_verdict\":";
 
 /// A test with more inputs than this counts as a storm, a test with many random faults.
 const STORM: u64 = 1000;
@@ -159,7 +159,7 @@ impl Outcome {
 
     /// Returns true if the test used more than 1000 inputs. Its failure then shows which rule
     /// broke, but says little about where.
-    pub fn came_in_a_storm(&self) -> bool {
+    pub(crate) fn came_in_a_storm(&self) -> bool {
         self.inputs > STORM
     }
 

@@ -29,7 +29,7 @@ pub struct Solved(BTreeSet<String>);
 
 impl Solved {
     /// Searches a submission's own sources, and its record if it has one. Both may be hostile.
-    pub fn in_sources(sources: &Files, record: Option<&Base>) -> Self {
+    pub(crate) fn in_sources(sources: &Files, record: Option<&Base>) -> Self {
         // A student may hand in the `src` folders alone.
         let is_starter = record.is_some() || sources.keys().any(|p| p.ends_with("/src/hole.rs"));
         if is_starter { Solved::in_submission(sources, record) } else { Solved::default() }

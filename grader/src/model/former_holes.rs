@@ -11,7 +11,7 @@ use crate::model::workspace::Workspace;
 
 /// The path of the list. Each line has the id of a hole, a file, a function, and optionally the
 /// beginnings of the names of its moved tests.
-pub const LIST: &str = "grader/former-holes.txt";
+pub(crate) const LIST: &str = "grader/former-holes.txt";
 
 /// A function that is no longer a hole.
 #[derive(Debug, Clone)]

@@ -26,7 +26,7 @@ use crate::model::tree::{self, Files};
 use crate::model::workspace::{COURSE, Workspace};
 
 /// The path of the list of fixed files. In a course without this list, all given files are fixed.
-pub const FIXED: &str = "grader/fixed-files.txt";
+pub(crate) const FIXED: &str = "grader/fixed-files.txt";
 
 /// The maximum number of file names in one sentence.
 const NAMED: usize = 3;

@@ -19,7 +19,7 @@ pub(super) struct Function<'t> {
 
 impl Function<'_> {
     /// Returns the text that contains this function, with another body.
-    pub fn replace_body(&self, text: &str, body: &str) -> String {
+    pub(crate) fn replace_body(&self, text: &str, body: &str) -> String {
         [&text[..self.start], body, &text[self.start + self.body.len()..]].concat()
     }
 

@@ -34,14 +34,14 @@ use crate::{Error, Modify, Result, Storage};
 
 /// The maximum number of writes in the queue. If it is full, callers wait for room, and their
 /// clients see slower answers.
-pub const QUEUE: usize = 1024;
+pub(crate) const QUEUE: usize = 1024;
 
 /// The maximum number of writes in a group.
-pub const GROUP_WRITES: usize = 1024;
+pub(crate) const GROUP_WRITES: usize = 1024;
 
 /// The maximum size of a group, in bytes of keys and values. Without it, the first write could wait
 /// for a commit of several seconds. A single write above this size is committed alone.
-pub const GROUP_BYTES: usize = 4 << 20;
+pub(crate) const GROUP_BYTES: usize = 4 << 20;
 
 /// A [`Storage`] that commits writes in groups. The module's documentation explains it.
 pub struct GroupCommit<S> {

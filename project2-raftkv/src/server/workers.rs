@@ -25,7 +25,7 @@ const MAX_QUEUED_KV_WRITES: usize = 1;
 const MAX_INLINE_WRITE_BYTES: u64 = 16 << 10;
 
 /// The maximum number of jobs that wait for the region worker.
-pub const REGION_QUEUE: usize = 64;
+pub(crate) const REGION_QUEUE: usize = 64;
 
 /// The result of a worker. The queue of results has no bound of its own: there are never more
 /// results than requests, and the queues of requests are bounded. With a bound, a worker could wait
@@ -58,7 +58,7 @@ fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<()> {
 ///
 /// # Errors
 /// The thread cannot be started.
-pub fn log_writer<J: Send + 'static>(
+pub(crate) fn log_writer<J: Send + 'static>(
     log: Arc<dyn LogStore>,
     done: UnboundedSender<Done<J>>,
 ) -> Result<SyncSender<LogWrite>> {

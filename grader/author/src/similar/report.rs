@@ -28,7 +28,7 @@ const NUMBER_COLUMNS: usize = 14;
 const MAX_NAME_COLUMNS: usize = 40;
 
 /// An explanation of the numbers and their limits. Every report contains it.
-pub const PROSE: &str = "\
+pub(crate) const PROSE: &str = "\
 The share is the part of a work's own code that is also in the other work. Names of variables and the layout make \
 no difference. Code of the starter does not count, and code that most of the class has counts little. A high share \
 suggests that two texts have a common origin. It does not show which text came first, whether both come from a third \

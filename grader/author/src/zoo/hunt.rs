@@ -72,7 +72,7 @@ pub struct Finding {
 
 impl Finding {
     /// Returns true if the suite caught the bug or need not catch it yet.
-    pub fn is_good(&self) -> bool {
+    pub(crate) fn is_good(&self) -> bool {
         matches!(self.result, HuntResult::Caught { .. } | HuntResult::Waits)
     }
 }

@@ -194,13 +194,13 @@ impl Paper {
         self.questions.iter().map(|question| question.title.clone()).collect()
     }
 
-    pub fn without_questions(&self) -> Paper {
+    pub(crate) fn without_questions(&self) -> Paper {
         Paper { questions: Vec::new(), changes: Vec::new(), ..self.clone() }
     }
 
     /// Returns the titles of the questions that `new` asks or answers differently. Other reasons
     /// do not count, because they change no mark.
-    pub fn changed_questions(&self, new: &Paper) -> Vec<String> {
+    pub(crate) fn changed_questions(&self, new: &Paper) -> Vec<String> {
         let is_kept = |old: &Question| new.questions.iter().any(|new| old.is_marked_like(new));
         let changed = self.questions.iter().filter(|old| !is_kept(old));
         let mut titles: Vec<String> = changed.map(|old| old.title.clone()).collect();
@@ -253,7 +253,7 @@ impl Page {
     }
 
     /// Takes the code that draws an earlier page, with the texts that it adds to the data.
-    pub fn keep_code_of(&mut self, earlier: Page) {
+    pub(crate) fn keep_code_of(&mut self, earlier: Page) {
         (self.before, self.after) = (earlier.before, earlier.after);
     }
 

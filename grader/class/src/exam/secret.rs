@@ -51,7 +51,7 @@ impl Secret {
     }
 
     /// Gives each student of a roster a seed. It fails if two of them would get the same one.
-    pub fn seed_students(&self, roster: &Roster) -> Result<Vec<Student>> {
+    pub(crate) fn seed_students(&self, roster: &Roster) -> Result<Vec<Student>> {
         let mut students = Vec::new();
         let mut labels_by_key = BTreeMap::new();
         for student in roster.students.values() {
@@ -70,7 +70,7 @@ impl Secret {
     }
 
     /// Gives a seed to each of `count` versions, which is at most 26.
-    pub fn seed_versions(&self, count: u8) -> Result<Vec<Student>> {
+    pub(crate) fn seed_versions(&self, count: u8) -> Result<Vec<Student>> {
         let labels = ('A'..='Z').take(count.into()).map(|letter| format!("Version {letter}"));
         labels.map(|label| Ok(Student { seed: self.seed(&label)?, label })).collect()
     }

@@ -25,7 +25,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Asks about each student who has points in this offered table, but does not get them.
-    pub fn ask_about_unpassed(&mut self, path: &Path) {
+    pub(crate) fn ask_about_unpassed(&mut self, path: &Path) {
         if !path.is_file() || self.book.has_table_from(path) {
             return;
         }

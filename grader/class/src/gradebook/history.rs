@@ -72,7 +72,7 @@ impl History {
     }
 
     /// Returns the mark in a student's cell, unless it stays or the grader may replace it.
-    pub fn foreign_mark<'r>(&self, row: &'r Row<'_>) -> Option<&'r str> {
+    pub(crate) fn foreign_mark<'r>(&self, row: &'r Row<'_>) -> Option<&'r str> {
         let text = row.mark.as_deref()?;
         let mark = plain(text);
         let was_seen = self.answered(row).is_none_or(|then| then.mark.as_ref() == Some(&mark));

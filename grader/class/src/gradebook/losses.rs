@@ -32,7 +32,7 @@ enum Place {
 
 impl<'a> Plan<'a> {
     /// Compares the tables with those of the `earlier` run in the same report folder.
-    pub fn stop_at_losses(&mut self, earlier: &Plan<'a>, options: &Options) {
+    pub(crate) fn stop_at_losses(&mut self, earlier: &Plan<'a>, options: &Options) {
         let directory = Directory::new(&self.book.entries, self.roster.as_ref());
         let mut lost = BTreeMap::<Place, Vec<String>>::new();
         for before in earlier.all_typed() {

@@ -227,7 +227,7 @@ impl Gradebook {
     }
 
     /// Returns true if a run has saved its decisions in this folder.
-    pub fn is_saved_in(out: &Path) -> bool {
+    pub(crate) fn is_saved_in(out: &Path) -> bool {
         // Every other field has a default, so that any JSON object would pass for a gradebook.
         #[derive(Deserialize)]
         struct Saved {
@@ -253,7 +253,7 @@ impl Gradebook {
     }
 
     /// Writes a table for `--add` with all students and no points, unless the file exists.
-    pub fn offer_table(&self, path: &Path) -> Result<()> {
+    pub(crate) fn offer_table(&self, path: &Path) -> Result<()> {
         let students =
             self.entries.iter().filter(|e| e.row.is_some() == self.rules.roster.is_some());
         blank_table(path, students.map(|entry| entry.id.clone()), "Conversation")
@@ -336,7 +336,7 @@ impl Gradebook {
     }
 
     /// Returns true if there is a roster or a table of points.
-    pub fn is_confidential(&self) -> bool {
+    pub(crate) fn is_confidential(&self) -> bool {
         let Rules { roster, overrides, additions, .. } = &self.rules;
         roster.is_some() || !overrides.is_empty() || !additions.is_empty()
     }

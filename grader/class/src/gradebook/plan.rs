@@ -105,7 +105,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Returns true if a person must look at points by hand that fit no student.
-    pub fn has_strays(&self) -> bool {
+    pub(crate) fn has_strays(&self) -> bool {
         !self.strays.is_empty()
     }
 
@@ -296,12 +296,12 @@ impl Row<'_> {
         self.set.map(|(row, _)| row).into_iter().chain(word).map(Manual::text).collect()
     }
 
-    pub fn has_word(&self, word: Word) -> bool {
+    pub(crate) fn has_word(&self, word: Word) -> bool {
         self.decision.is_some_and(|row| row.word == Some(word))
     }
 
     /// Returns true if Canvas calls the work late, but no late days are known or asked for.
-    pub fn is_only_marked_late(&self) -> bool {
+    pub(crate) fn is_only_marked_late(&self) -> bool {
         self.entry.marked_late && self.late_days.is_none() && self.doubts.is_empty()
     }
 

@@ -25,7 +25,7 @@ impl Gradebook {
     }
 
     /// Names the entries that only this shard or only the other one lists, if there are any.
-    pub fn listed_once(&self, other: &Gradebook) -> Option<String> {
+    pub(crate) fn listed_once(&self, other: &Gradebook) -> Option<String> {
         let ids = self.entries.iter().chain(&other.entries).map(|entry| entry.id.as_str());
         let ids: Vec<&str> = ids.filter(|id| self.lists(id) != other.lists(id)).collect();
         (!ids.is_empty()).then(|| some(&ids))
@@ -33,7 +33,7 @@ impl Gradebook {
 
     /// Returns a student for whom another shard's download has other files. The late days of the
     /// one must not be applied to the record of the other.
-    pub fn with_other_files<'a>(&self, other: &'a Gradebook) -> Option<&'a str> {
+    pub(crate) fn with_other_files<'a>(&self, other: &'a Gradebook) -> Option<&'a str> {
         let differs = |theirs: &&Entry| {
             self.entries.iter().any(|ours| ours.id == theirs.id && ours.upload != theirs.upload)
         };

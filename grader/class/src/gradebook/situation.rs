@@ -47,7 +47,7 @@ impl Work {
     }
 
     /// Returns true if both are known to come from the same files, whatever their hashes are.
-    pub fn has_same_files(&self, other: &Work) -> bool {
+    pub(crate) fn has_same_files(&self, other: &Work) -> bool {
         self.checksum.is_some() && self.checksum == other.checksum
     }
 

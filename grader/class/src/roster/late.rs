@@ -45,7 +45,7 @@ impl Due {
 
     /// Returns the minutes from the deadline to a time, or `None` if the time cannot be read. A
     /// time without an offset is in the deadline's zone.
-    pub fn minutes_until(&self, time: &str) -> Option<f64> {
+    pub(crate) fn minutes_until(&self, time: &str) -> Option<f64> {
         let with_offset = |offset| {
             let format = format!("%Y-%m-%d %H:%M:%S%.f {offset}");
             let parts = strtime::parse(format, time.replace(" Z", " +0000")).ok()?;

@@ -236,22 +236,22 @@ impl Roster {
     }
 
     /// Returns true if the instructor keeps a column for late days.
-    pub fn has_late_days(&self) -> bool {
+    pub(crate) fn has_late_days(&self) -> bool {
         self.sheet.column(LATE).is_some()
     }
 
     /// Returns true if the roster has a column for groups, even an empty one.
-    pub fn has_groups(&self) -> bool {
+    pub(crate) fn has_groups(&self) -> bool {
         self.sheet.column(GROUP).is_some()
     }
 
     /// Returns true if the instructor keeps a column for extensions.
-    pub fn has_extensions(&self) -> bool {
+    pub(crate) fn has_extensions(&self) -> bool {
         self.sheet.column(EXTENSION).is_some()
     }
 
     /// Returns true if the roster has the column in which Moodle or Gradescope reports lateness.
-    pub fn reports_lateness(&self) -> bool {
+    pub(crate) fn reports_lateness(&self) -> bool {
         self.sheet.column(&[STATUS, DELAY].concat()).is_some()
     }
 

@@ -194,7 +194,7 @@ impl Roster {
     }
 
     /// Returns the unused columns that seem to be about lateness, and that have entries.
-    pub fn near_misses(&self, target: Option<&Target>) -> Vec<&str> {
+    pub(crate) fn near_misses(&self, target: Option<&Target>) -> Vec<&str> {
         let (uses, is_by_hand) =
             (columns::uses(&self.sheet), columns::is_kept_for_lateness(&self.sheet));
         let is_miss = |(at, title): &(usize, &String)| {

@@ -108,7 +108,7 @@ impl<'a> Running<'a> {
 
     /// Writes a record with the conditions of `blank` for each entry. Calls `grade` only for those
     /// whose earlier verdicts do not apply.
-    pub fn grade_entries(
+    pub(crate) fn grade_entries(
         &mut self,
         entries: &[&Entry],
         intake: &Intake,

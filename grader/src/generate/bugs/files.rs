@@ -92,7 +92,7 @@ const KEYS: &[&str] = &["id", "stage", "mistake", "users", "source"];
 ///
 /// # Errors
 /// The first mistake in the file, with its line.
-pub fn parse_patch(file: &str, text: &str) -> Result<Bug, Wrong> {
+pub(crate) fn parse_patch(file: &str, text: &str) -> Result<Bug, Wrong> {
     let mut header: BTreeMap<&str, String> = BTreeMap::new();
     let (mut last, mut bytes, mut diff_line) = (None, 0, 1);
     for (number, line) in (1..).zip(text.split_inclusive('\n')) {

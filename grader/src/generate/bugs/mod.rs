@@ -18,7 +18,7 @@ use crate::model::workspace::Workspace;
 
 pub use diff::Diff;
 pub use edit::Edit;
-pub use files::{parse_patch as parse, parse_stage};
+pub use files::parse_stage;
 pub use patch::{Patch, Wrong};
 
 /// The folder of the bugs, relative to the root.

@@ -380,7 +380,7 @@ impl Context<'_> {
     }
 
     /// The full description of a test: its doc comment in the suite.
-    pub fn long_form(&self, test: &str) -> String {
+    pub(crate) fn long_form(&self, test: &str) -> String {
         let described = self.course.test(test).ok().filter(|(_, test)| test.spot.is_some());
         let doc = match described {
             Some((_, test)) => test.doc.as_str(),

@@ -132,7 +132,7 @@ impl Report {
     }
 
     /// The points for extra credit.
-    pub fn extra_points(&self) -> f64 {
+    pub(crate) fn extra_points(&self) -> f64 {
         self.stages
             .iter()
             .filter(|stage| stage.extra)
@@ -193,7 +193,7 @@ impl StageReport {
     }
 
     /// Returns true if later stages must wait for this one.
-    pub fn holds_up(&self) -> bool {
+    pub(crate) fn holds_up(&self) -> bool {
         match self.standing() {
             Standing::Passed => false,
             Standing::NotStarted => !self.extra,
@@ -204,12 +204,12 @@ impl StageReport {
     }
 
     /// Returns true if the stage is a warm-up, which is worth no points.
-    pub fn is_unscored(&self) -> bool {
+    pub(crate) fn is_unscored(&self) -> bool {
         self.worth == 0
     }
 
     /// The weight that the stage's tests earned.
-    pub fn earned_weight(&self) -> u32 {
+    pub(crate) fn earned_weight(&self) -> u32 {
         self.tests.iter().map(TestReport::earned_weight).sum()
     }
 
@@ -299,12 +299,12 @@ impl TestReport {
     }
 
     /// Returns true if the test fails and is newer than the student's code.
-    pub fn needs_another_look(&self) -> bool {
+    pub(crate) fn needs_another_look(&self) -> bool {
         self.outcome.status == Status::Fail && self.carried_from.is_some()
     }
 
     /// The weight that the test earned.
-    pub fn earned_weight(&self) -> u32 {
+    pub(crate) fn earned_weight(&self) -> u32 {
         let earned = match self.outcome.status {
             Status::Pass => true,
             // After an upgrade, a test that used to pass may need a hole that is still empty.

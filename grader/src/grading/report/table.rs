@@ -186,7 +186,7 @@ pub fn why_points(report: &Report) -> String {
 
 /// Lists holes that were written for an earlier release and fail a newer test. Empty if there are
 /// none.
-pub fn another_look(report: &Report) -> String {
+pub(crate) fn another_look(report: &Report) -> String {
     let tests = || report.stages.iter().flat_map(|stage| &stage.tests);
     let mut text = String::new();
     for test in tests().filter(|test| test.needs_another_look()) {

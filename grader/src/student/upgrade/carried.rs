@@ -67,7 +67,7 @@ impl Carried {
     }
 
     /// The release for which the test's hole was written, if the test is newer than that.
-    pub fn older_than(&self, test: &Test) -> Option<&str> {
+    pub(crate) fn older_than(&self, test: &Test) -> Option<&str> {
         if let Some(written) = former_names::all(&test.name).find_map(|name| self.holes.get(name)) {
             return Some(written);
         }

@@ -262,7 +262,7 @@ impl Plan {
     }
 
     /// Writes conflict marks into the files with conflicts, so that the upgrade can continue.
-    pub fn mark_conflicts(&mut self) {
+    pub(crate) fn mark_conflicts(&mut self) {
         for conflict in &self.conflicts {
             if let Some(marked) = &conflict.marked {
                 self.write.insert(conflict.file.clone(), marked.clone().into());

@@ -55,7 +55,7 @@ pub(super) fn is_blocking_thread() -> bool {
 ///
 /// # Errors
 /// [`Error::Io`] if the call panicked, which is a bug in this program.
-pub async fn on_blocking_thread<T: Send + 'static>(
+pub(crate) async fn on_blocking_thread<T: Send + 'static>(
     read: impl Future<Output = T> + Send + 'static,
 ) -> Result<T> {
     // If calls that have a slot waited for a second one, all of them could wait forever.

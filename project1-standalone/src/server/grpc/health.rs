@@ -34,7 +34,7 @@ impl HealthService {
 }
 
 /// Returns true if `path` is the path of a health call.
-pub fn about_health(path: &str) -> bool {
+pub(crate) fn about_health(path: &str) -> bool {
     path.starts_with("/grpc.health.v1.Health/")
 }
 

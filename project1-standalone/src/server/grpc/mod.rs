@@ -32,9 +32,10 @@ mod weight;
 mod wire;
 
 pub(super) use batch::PATH as BATCH_PATH;
-pub use batch::{Commands, answer_commands, final_refusal, unserved, with_commands};
+pub(crate) use batch::unserved;
+pub use batch::{Commands, answer_commands, final_refusal, with_commands};
 pub(super) use blocking::as_scan;
-pub use blocking::on_blocking_thread;
+pub(crate) use blocking::on_blocking_thread;
 pub use budget::Call;
 pub use pairs::Pairs;
 pub use router::{GrpcService, ServiceRouter};

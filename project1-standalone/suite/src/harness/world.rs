@@ -176,14 +176,14 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Calls `Storage::reader`, and keeps the reader under `number`.
-    pub fn open_reader(&mut self, number: u32) -> Outcome<Reader> {
+    pub(crate) fn open_reader(&mut self, number: u32) -> Outcome<Reader> {
         let opened = self.done(Input::OpenReader(number))?;
         expect_ok("Storage::reader", opened)?;
         Ok(Reader(number))
     }
 
     /// Calls `get_cf` and returns its result.
-    pub fn try_get(
+    pub(crate) fn try_get(
         &mut self,
         reader: Reader,
         cf: Cf,
@@ -202,7 +202,7 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Calls `get_cf` of a new reader.
-    pub fn get_now(&mut self, cf: Cf, key: &[u8]) -> Outcome<Option<Vec<u8>>> {
+    pub(crate) fn get_now(&mut self, cf: Cf, key: &[u8]) -> Outcome<Option<Vec<u8>>> {
         let reader = self.open_reader(u32::MAX)?;
         self.get(reader, cf, key)
     }
@@ -321,7 +321,7 @@ pub fn raw_value(value: &[u8], expires_at: u64) -> Vec<u8> {
 }
 
 /// Returns a change that writes a raw pair directly to the storage, without the handlers.
-pub fn raw_pair(cf: Cf, key: &[u8], value: &[u8]) -> Change {
+pub(crate) fn raw_pair(cf: Cf, key: &[u8], value: &[u8]) -> Change {
     Change::Put(cf, raw_key(key), raw_value(value, 0))
 }
 

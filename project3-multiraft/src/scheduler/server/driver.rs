@@ -17,7 +17,7 @@ use crate::scheduler::replicated::Needs;
 use crate::scheduler::{Cluster, Millis};
 
 /// The maximum time for which an incomplete answer is held. Clients wait for two seconds.
-pub const INCOMPLETE_ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const INCOMPLETE_ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The maximum time for which a request for ids is held after a restart. It is a little longer than
 /// the cluster waits for a store that is down.
@@ -25,7 +25,7 @@ const ID_REQUEST_TIMEOUT: Duration = Duration::from_secs(35);
 
 /// The maximum number of orders that wait for one store's stream. If the queue is full, orders are
 /// dropped. They are sent again after the region's next report, or after a few seconds.
-pub const MAX_QUEUED_ORDERS: usize = 1024;
+pub(crate) const MAX_QUEUED_ORDERS: usize = 1024;
 
 /// The time on both clocks, in milliseconds.
 #[derive(Debug, Clone, Copy)]
@@ -229,7 +229,7 @@ impl Driver {
 
     /// Waits until the cluster allocates timestamps. There is no time limit: after an error, an
     /// official client would connect again and repeat its request at once.
-    pub async fn wait_for_timestamps(&self) -> Result<(), Status> {
+    pub(crate) async fn wait_for_timestamps(&self) -> Result<(), Status> {
         self.wait_until(|cluster| cluster.gives_timestamps() || cluster.is_raw_only()).await
     }
 

@@ -12,7 +12,7 @@ use sim::failure::{Failure, Outcome};
 use crate::harness::scene::{lead, led_group, stranger};
 
 /// Returns an entry that changes several members.
-pub fn joint_entry(change: &ConfChangeV2) -> Entry {
+pub(crate) fn joint_entry(change: &ConfChangeV2) -> Entry {
     Entry {
         entry_type: EntryType::EntryConfChangeV2.into(),
         data: change.encode_to_vec().into(),
@@ -35,7 +35,7 @@ pub fn others(setup: &Setup) -> Vec<u64> {
 
 /// Returns n1 as leader of term 1 in a joint configuration. The other voters have stored the whole
 /// log and know its commit index.
-pub fn lead_between<'l>(
+pub(crate) fn lead_between<'l>(
     lab: &'l Lab<'l>,
     new: &[u64],
     old: &[u64],
@@ -47,12 +47,12 @@ pub fn lead_between<'l>(
 
 /// Returns the change from {n1 n2 n3} to {n1 n4 n5}. Its joint configuration stays until it is
 /// left.
-pub fn the_move() -> ConfChangeV2 {
+pub(crate) fn the_move() -> ConfChangeV2 {
     at_once_until_told([add(4), add(5), remove(2), remove(3)])
 }
 
 /// Returns a group {n1 n2 n3} that n1 leads. The nodes n4 and n5 run, but have no members yet.
-pub fn before_the_move<'l>(lab: &'l Lab<'l>) -> Outcome<Net<'l>> {
+pub(crate) fn before_the_move<'l>(lab: &'l Lab<'l>) -> Outcome<Net<'l>> {
     let mut net = led_group(lab, 3)?;
     stranger(&mut net, 4)?;
     stranger(&mut net, 5)?;
@@ -61,7 +61,7 @@ pub fn before_the_move<'l>(lab: &'l Lab<'l>) -> Outcome<Net<'l>> {
 
 /// Checks that a new node in {n1 n2 n3, learner n4} can apply this change. The world compares the
 /// resulting members with the table in `raft_harness::members`.
-pub fn expect_applied<'l>(lab: &'l Lab<'l>, change: Change) -> Outcome {
+pub(crate) fn expect_applied<'l>(lab: &'l Lab<'l>, change: Change) -> Outcome {
     let mut node = lab.node(Setup::of(1, &[1, 2, 3]).learners(&[4]))?;
     node.settle()?;
     let answer = node.apply_change(change.clone())?;
@@ -74,7 +74,7 @@ pub fn expect_applied<'l>(lab: &'l Lab<'l>, change: Change) -> Outcome {
 }
 
 /// Checks that the node's log has exactly these changes.
-pub fn expect_changes(node: &mut Node, wanted: &[Change], why: &str) -> Outcome {
+pub(crate) fn expect_changes(node: &mut Node, wanted: &[Change], why: &str) -> Outcome {
     let base = node.disk.written().truncated.0;
     let last = node.status()?.last_index;
     let log = node.log(base + 1, last + 1)?.unwrap_or_default();

@@ -8,7 +8,7 @@ use raft_harness::world::{Lab, Net, Node, ScriptedPeers, Setup, expect};
 use sim::failure::{Failure, Outcome};
 
 /// Returns an entry that changes the members.
-pub fn change_entry(index: u64, term: u64, change: &ConfChange) -> Entry {
+pub(crate) fn change_entry(index: u64, term: u64, change: &ConfChange) -> Entry {
     Entry {
         entry_type: EntryType::EntryConfChange.into(),
         index,
@@ -42,7 +42,7 @@ pub fn lead<'l>(
 
 /// Returns a group of nodes 1 to `size`, led by n1 in term 2. Its log starts after a snapshot, as
 /// in every region. So a new member gets that snapshot, and learns the other members from it.
-pub fn led_group<'l>(lab: &'l Lab<'l>, size: u64) -> Outcome<Net<'l>> {
+pub(crate) fn led_group<'l>(lab: &'l Lab<'l>, size: u64) -> Outcome<Net<'l>> {
     let setup = |id| Setup::new(id, size).snapshot(5, 1, b"state at 5");
     let mut net = lab.net((1..=size).map(setup).collect())?;
     net.campaign(1)?;
@@ -69,7 +69,7 @@ pub fn changes(node: &mut Node) -> Outcome<Vec<(u64, ConfChange)>> {
 }
 
 /// Checks that the node's log has exactly these membership changes.
-pub fn expect_changes(node: &mut Node, wanted: &[ConfChange], why: &str) -> Outcome {
+pub(crate) fn expect_changes(node: &mut Node, wanted: &[ConfChange], why: &str) -> Outcome {
     let seen = changes(node)?;
     let list = |all: &mut dyn Iterator<Item = String>| {
         let all: Vec<String> = all.collect();
@@ -96,7 +96,7 @@ pub fn expect_open(node: &mut Node, why: &str) -> Outcome {
 }
 
 /// Checks that this leader refuses a proposal.
-pub fn expect_closed(node: &mut Node, why: &str) -> Outcome {
+pub(crate) fn expect_closed(node: &mut Node, why: &str) -> Outcome {
     expect_answer(node, false, why)
 }
 
@@ -123,12 +123,12 @@ pub fn told(sent: &[Packet]) -> Vec<u64> {
 }
 
 /// Returns a MsgTimeoutNow: the leader of this term tells `to` to campaign at once.
-pub fn timeout_now(from: u64, to: u64, term: u64) -> Message {
+pub(crate) fn timeout_now(from: u64, to: u64, term: u64) -> Message {
     message(MessageType::MsgTimeoutNow, from, to, term)
 }
 
 /// Returns a MsgTransferLeader, which asks `to` to hand over to `transferee`.
-pub fn transfer_request(transferee: u64, to: u64, term: u64) -> Message {
+pub(crate) fn transfer_request(transferee: u64, to: u64, term: u64) -> Message {
     message(MessageType::MsgTransferLeader, transferee, to, term)
 }
 
@@ -138,7 +138,7 @@ pub fn forward(from: u64, to: u64, entries: Vec<Entry>) -> Message {
 }
 
 /// Checks that this node leads and can commit a write.
-pub fn expect_works(net: &mut Net, leader: u64, why: &str) -> Outcome {
+pub(crate) fn expect_works(net: &mut Net, leader: u64, why: &str) -> Outcome {
     expect::that(
         net.node(leader)?.leads()?,
         format!("n{leader} should lead"),

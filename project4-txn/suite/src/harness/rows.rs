@@ -306,7 +306,7 @@ impl Row {
 }
 
 /// The text form of a lock.
-pub fn show_lock(lock: &Lock) -> String {
+pub(crate) fn show_lock(lock: &Lock) -> String {
     let mut out =
         vec![format!("{:?} lock of {}, primary {}", lock.kind, lock.start, text(&lock.primary))];
     out.push(format!("ttl {}", lock.ttl));
@@ -331,7 +331,7 @@ pub fn show_lock(lock: &Lock) -> String {
 }
 
 /// The text form of a record.
-pub fn show_write(write: &Write) -> String {
+pub(crate) fn show_write(write: &Write) -> String {
     let mut out = vec![format!("{:?} of {}", write.kind, write.start)];
     if let Some(value) = write.value.as_ref().filter(|_| write.kind != Kind::Rollback) {
         out.push(format!("value {}", show_bytes(value)));
@@ -380,7 +380,7 @@ pub(crate) fn show_fact(question: Question, fact: &Fact, rows: &[Row]) -> String
 
 /// Removes the values of rollback records before rows are compared. Such a value only marks a
 /// protected rollback, and readers ignore it.
-pub fn without_marks(rows: &[Row]) -> Vec<Row> {
+pub(crate) fn without_marks(rows: &[Row]) -> Vec<Row> {
     let unmarked = |row: &Row| match row {
         Row::Write(key, ts, write) if write.kind == Kind::Rollback => {
             Row::Write(key.clone(), *ts, Write { value: None, ..write.clone() })

@@ -17,7 +17,7 @@ struct Message {
 
 impl Instructor<'_> {
     /// Checks that each offered way leads to an upload without a review.
-    pub fn check_advice(&self) -> Result<(), Fault> {
+    pub(crate) fn check_advice(&self) -> Result<(), Fault> {
         for way in 0..MAX_WAYS {
             let mut instructor = self.clone();
             for _ in 0..MAX_ROUNDS {

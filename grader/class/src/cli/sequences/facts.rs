@@ -9,7 +9,7 @@ use grader::model::tree::Files;
 use super::program::Edition;
 
 /// The column's points for a full solution.
-pub const OUT_OF: u32 = 80;
+pub(crate) const OUT_OF: u32 = 80;
 
 pub const NAMES: [&str; 7] = ["ada", "al", "bo", "cy", "di", "ed", "flo"];
 /// Ada is in the team "red", and Al in "blue". The others work alone.
@@ -18,9 +18,9 @@ pub const AL: usize = 1;
 /// Bo and Cy are late, and each further attempt is a day later.
 pub const BO: usize = 2;
 pub const CY: usize = 3;
-pub const DI: usize = 4;
-pub const ED: usize = 5;
-pub const FLO: usize = 6;
+pub(crate) const DI: usize = 4;
+pub(crate) const ED: usize = 5;
+pub(crate) const FLO: usize = 6;
 const TEAMS: [&str; 2] = ["red", "blue"];
 
 /// The attempts that everybody hands in, one after the other.
@@ -43,7 +43,7 @@ pub struct Submission {
 }
 
 impl Submission {
-    pub fn days_late(self) -> u32 {
+    pub(crate) fn days_late(self) -> u32 {
         if [BO, CY].contains(&self.author) { 2 + self.work as u32 } else { 0 }
     }
 

@@ -28,7 +28,7 @@ impl<'a> Folder<'a> {
     }
 
     /// From now on, commands rely on the saved roster and scale.
-    pub fn with_bare_commands(&self) -> Self {
+    pub(crate) fn with_bare_commands(&self) -> Self {
         Folder { command: bare_class, ..self.clone() }
     }
 
@@ -38,25 +38,25 @@ impl<'a> Folder<'a> {
         folder
     }
 
-    pub fn with_table(&self, path: &str, rows: &str) -> Self {
+    pub(crate) fn with_table(&self, path: &str, rows: &str) -> Self {
         self.with(path, with_header(rows.into()))
     }
 
     /// Adds Canvas's export with more titles, and with Bo's cells below them.
-    pub fn with_canvas(&self, titles: &str, cells: &str) -> Self {
+    pub(crate) fn with_canvas(&self, titles: &str, cells: &str) -> Self {
         let rows = format!("Points Possible,,,100\n,11,ada,\n,12,bo,{cells}\n");
         self.with("export.csv", format!("{CANVAS}{titles}\n{rows}"))
     }
 
     /// Adds Moodle's worksheet, with the end of Bo's status.
-    pub fn with_moodle(&self, lateness: &str) -> Self {
+    pub(crate) fn with_moodle(&self, lateness: &str) -> Self {
         let row = |id, name| format!("Participant {id},{name}@x,,100,Submitted for grading");
         let rows = format!("{}\n{}{lateness}\n", row(1, "ada"), row(2, "bo"));
         self.with("export.csv", format!("{WORKSHEET}\n{rows}"))
     }
 
     /// Adds the folder of an exam with one kind of question. Ada gets 5 points, and Bo 6.
-    pub fn with_exam(&self, name: &str, kind: &str) -> Self {
+    pub(crate) fn with_exam(&self, name: &str, kind: &str) -> Self {
         let record = serde_json::json!({
             "release": "0.0.1", "stages": [], "each": 1, "titles": [kind], "sheets": []
         });
@@ -66,7 +66,7 @@ impl<'a> Folder<'a> {
     }
 
     /// Replaces Bo's submission with one that Canvas marks as late.
-    pub fn with_late_file(&self) -> Self {
+    pub(crate) fn with_late_file(&self) -> Self {
         self.without("download/bo/").with(LATE_FILE, "// Full\n")
     }
 

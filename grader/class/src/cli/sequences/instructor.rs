@@ -306,7 +306,7 @@ fn write(facts: &mut Facts, student: usize, points: Points) {
 }
 
 /// Returns a command that names only the folders and these options.
-pub fn bare_class(options: &str) -> String {
+pub(crate) fn bare_class(options: &str) -> String {
     // Without --work, each run would ask cargo for its target folder.
     format!("class ./download --out ./out --work ./work {options}")
 }

@@ -127,7 +127,7 @@ impl Model {
         (run == Run::Upload && self.is_of_older_version(class)).then(|| class.edition.version())
     }
 
-    pub fn is_of_older_version(&self, class: &Class) -> bool {
+    pub(crate) fn is_of_older_version(&self, class: &Class) -> bool {
         class.edition.is_raised != self.edition.is_raised
     }
 
@@ -137,13 +137,13 @@ impl Model {
     }
 
     /// Returns the row that each student had in the last report with that student.
-    pub fn typed_rows(&self, table: Table) -> Rows {
+    pub(crate) fn typed_rows(&self, table: Table) -> Rows {
         let row = |at: usize| Some((at, self.students[at].typed[table as usize].as_ref()?.1));
         (0..NAMES.len()).filter_map(row).collect()
     }
 
     /// Returns the number that the last report proposed for a student.
-    pub fn shown_number(&self, student: usize) -> u32 {
+    pub(crate) fn shown_number(&self, student: usize) -> u32 {
         self.students[student].shown.and_then(|shown| shown.earned).unwrap_or(0)
     }
 
@@ -153,7 +153,7 @@ impl Model {
     }
 
     /// Allows a review of everybody, because the next report knows less than the instructor.
-    pub fn allow_reviews(&mut self) {
+    pub(crate) fn allow_reviews(&mut self) {
         self.students.iter_mut().for_each(|memory| memory.may_ask = true);
     }
 

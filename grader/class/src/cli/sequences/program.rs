@@ -81,7 +81,7 @@ impl Program {
     }
 
     /// Works like [`Program::run`], with a changed course.
-    pub fn run_on(&self, edition: Edition, command: String, files: Files) -> Ran {
+    pub(crate) fn run_on(&self, edition: Edition, command: String, files: Files) -> Ran {
         let key = (edition, command, files);
         if let Some(ran) = self.known.lock().unwrap().get(&key) {
             return ran.clone();

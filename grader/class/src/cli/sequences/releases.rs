@@ -8,7 +8,7 @@ use super::folder::Folder;
 use super::program::Program;
 
 /// Removes everything from a report folder that version 0.1.19 did not save.
-pub fn as_of_0_1_19(folder: &Files) -> Files {
+pub(crate) fn as_of_0_1_19(folder: &Files) -> Files {
     let mut folder = folder.clone();
     let (_, text) = folder.iter_mut().find(|(path, _)| path.ends_with("gradebook.json")).unwrap();
     let mut book: Value = serde_json::from_slice(text).unwrap();

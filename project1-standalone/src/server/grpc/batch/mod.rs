@@ -56,7 +56,8 @@ use super::wire::{self, Incoming, PREFIX_LEN};
 use crate::raw::CLIENT_MESSAGE_LEN;
 use crate::server::{Call, GrpcService, MAX_REQUEST_LEN, ServiceRouter, Stop};
 use refusal::Refusals;
-pub use refusal::{final_refusal, unserved};
+pub use refusal::final_refusal;
+pub(crate) use refusal::unserved;
 
 /// The path of the method.
 pub(in crate::server) const PATH: &str = "/tikvpb.Tikv/BatchCommands";

@@ -33,7 +33,7 @@ pub fn final_refusal(reason: &str) -> errorpb::Error {
 }
 
 /// Returns the status of a command that is not served. It names the command.
-pub fn unserved(command: &Cmd) -> Status {
+pub(crate) fn unserved(command: &Cmd) -> Status {
     /// Keeps the first part of a debug output, which is the variant's name.
     struct Name(String);
     impl fmt::Write for Name {

@@ -182,7 +182,7 @@ impl History {
     }
 
     /// Returns true if no crash can undo the node's term or vote.
-    pub fn has_durable_vote(&self) -> bool {
+    pub(crate) fn has_durable_vote(&self) -> bool {
         (self.durable().term, self.durable().vote) == (self.node.term, self.node.vote)
     }
 

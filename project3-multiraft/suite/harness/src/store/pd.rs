@@ -160,7 +160,7 @@ impl Pd {
     }
 
     /// Describes the open goals, for a failure.
-    pub fn describe_goals(&self) -> String {
+    pub(crate) fn describe_goals(&self) -> String {
         let goals = self.goals.iter().map(|(key, goal, _)| {
             let goal = match goal {
                 Goal::Add(store) => format!("a voter on s{store}"),

@@ -343,7 +343,7 @@ impl TestCluster<'_, '_> {
     }
 
     /// Checks that a key, which only one command writes, exists exactly if `written` is true.
-    pub fn expect_any(&mut self, key: &[u8], written: bool) -> Outcome {
+    pub(crate) fn expect_any(&mut self, key: &[u8], written: bool) -> Outcome {
         let leader = self.led(key)?;
         // This read is not part of the clients' history, because commands are not.
         let header = self.header(key, leader);

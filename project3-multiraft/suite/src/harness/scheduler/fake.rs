@@ -64,7 +64,7 @@ impl Fake {
     }
 
     /// Lets all regions report again, as real leaders do every two seconds.
-    pub fn report_all(&mut self) {
+    pub(crate) fn report_all(&mut self) {
         self.changed.extend(self.regions.keys());
     }
 

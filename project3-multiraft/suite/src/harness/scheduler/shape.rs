@@ -70,7 +70,7 @@ impl Shape {
 
     /// Sets the leader's store.
     #[must_use]
-    pub fn led_from(self, leader: u64) -> Self {
+    pub(crate) fn led_from(self, leader: u64) -> Self {
         Shape { leader, ..self }
     }
 
@@ -89,7 +89,7 @@ impl Shape {
 
     /// Marks the peer on this store as pending.
     #[must_use]
-    pub fn pending_on(mut self, store: u64) -> Self {
+    pub(crate) fn pending_on(mut self, store: u64) -> Self {
         self.pending.push(store);
         self
     }

@@ -122,7 +122,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Starts a scheduler with these saved pairs on its disk.
-    pub fn start_on(
+    pub(crate) fn start_on(
         run: &'w mut World<'a>,
         settings: Settings,
         disk: BTreeMap<Vec<u8>, Vec<u8>>,
@@ -416,7 +416,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     ///
     /// # Errors
     /// As [`Pd::start`], or the heartbeat was accepted.
-    pub fn stale_beat(&mut self, region: &Shape, because: &str) -> Outcome {
+    pub(crate) fn stale_beat(&mut self, region: &Shape, because: &str) -> Outcome {
         if self.beats(vec![region.beat()])?.pop().flatten().is_some() {
             return Ok(());
         }
@@ -432,13 +432,13 @@ impl<'w, 'a> Pd<'w, 'a> {
     ///
     /// # Errors
     /// As [`Pd::start`], or a heartbeat was refused.
-    pub fn store_beats(&mut self, stores: &[u64]) -> Outcome {
+    pub(crate) fn store_beats(&mut self, stores: &[u64]) -> Outcome {
         let all: Vec<_> = stores.iter().map(|&store| (store, StoreReport::default())).collect();
         self.store_reports(all)
     }
 
     /// Sends the heartbeats of these stores, with these reports of their peers.
-    pub fn store_reports(&mut self, stores: Vec<(u64, StoreReport)>) -> Outcome {
+    pub(crate) fn store_reports(&mut self, stores: Vec<(u64, StoreReport)>) -> Outcome {
         let header = Some(RequestHeader { cluster_id: self.cluster, sender_id: 0 });
         let calls = stores.into_iter().map(|(store_id, report)| {
             let stats = Some(StoreStats { store_id, ..Default::default() });
@@ -514,7 +514,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Returns the orders since the last call.
-    pub fn take_orders(&mut self) -> Vec<RegionHeartbeatResponse> {
+    pub(crate) fn take_orders(&mut self) -> Vec<RegionHeartbeatResponse> {
         std::mem::take(&mut self.orders)
     }
 
@@ -523,7 +523,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     ///
     /// # Errors
     /// As [`Pd::start`], or a request was refused.
-    pub fn open_cluster(&mut self, stores: u64) -> Outcome {
+    pub(crate) fn open_cluster(&mut self, stores: u64) -> Outcome {
         let mut whole = Shape::new(1, "", "").on(&[1]);
         // All other ids of these tests are far above those that the scheduler allocates.
         whole.peers[0].id = 3;
@@ -540,7 +540,7 @@ impl<'w, 'a> Pd<'w, 'a> {
 
     /// Works like [`Pd::open_cluster`], and then splits off the tail. Region 1 has the range `["",
     /// TAIL_START)`, and [`TAIL`] has the rest. Both are at version 2.
-    pub fn open_with_tail(&mut self, stores: u64) -> Outcome {
+    pub(crate) fn open_with_tail(&mut self, stores: u64) -> Outcome {
         self.open_cluster(stores)?;
         let mut left = Shape::new(1, "", "").on(&[1]).at(2, 1);
         left.end = TAIL_START.to_vec();

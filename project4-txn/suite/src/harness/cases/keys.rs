@@ -53,7 +53,7 @@ pub(crate) const OTHERS: [Option<Ts>; 4] = [None, Some(12), Some(START - 1), Som
 impl Key {
     /// Adds a lock whose primary is [`KEY`]. Only a pessimistic transaction can have locked the key
     /// after a commit that is newer than its start, so such a lock has a `for_update_ts`.
-    pub fn add_lock(&mut self, start: Ts, intent: Intent) -> &mut Lock {
+    pub(crate) fn add_lock(&mut self, start: Ts, intent: Intent) -> &mut Lock {
         let (kind, value) = match intent {
             Put => (Kind::Put, Some(format!("v{start}").into_bytes())),
             LongPut => (Kind::Put, None),
@@ -73,7 +73,7 @@ impl Key {
     }
 
     /// Adds a commit, if there is an `intent`. Call this before the key gets its lock.
-    pub fn add_commit(&mut self, (start, commit): (Ts, Ts), intent: Option<Intent>) {
+    pub(crate) fn add_commit(&mut self, (start, commit): (Ts, Ts), intent: Option<Intent>) {
         if let Some(intent) = intent {
             self.add_lock(start, intent);
             self.commit(start, commit);
@@ -81,7 +81,7 @@ impl Key {
     }
 
     /// Adds a rollback, which is a flag if there is a commit at its timestamp.
-    pub fn add_rollback(&mut self, start: Ts, is_protected: bool) {
+    pub(crate) fn add_rollback(&mut self, start: Ts, is_protected: bool) {
         self.dead.insert(start);
         if is_protected && !self.commits.contains_key(&start) {
             self.protected.insert(start);

@@ -63,7 +63,7 @@ impl Oracle {
 
     /// Takes the commands of [`COMMANDER`] from `order`, and puts the responses there.
     #[must_use]
-    pub fn commanded_by(self, order: Rc<RefCell<Order>>) -> Self {
+    pub(crate) fn commanded_by(self, order: Rc<RefCell<Order>>) -> Self {
         Oracle { order, ..self }
     }
 

@@ -33,15 +33,15 @@ pub(crate) struct Key {
 }
 
 impl Key {
-    pub fn own_commit(&self, start: Ts) -> Option<Ts> {
+    pub(crate) fn own_commit(&self, start: Ts) -> Option<Ts> {
         self.commits.iter().find(|(_, write)| write.start == start).map(|(at, _)| *at)
     }
 
-    pub fn own_lock(&self, start: Ts) -> Option<&Lock> {
+    pub(crate) fn own_lock(&self, start: Ts) -> Option<&Lock> {
         self.lock.as_ref().filter(|lock| lock.start == start)
     }
 
-    pub fn other_lock(&self, start: Ts) -> Option<&Lock> {
+    pub(crate) fn other_lock(&self, start: Ts) -> Option<&Lock> {
         self.lock.as_ref().filter(|lock| lock.start != start)
     }
 
@@ -50,7 +50,7 @@ impl Key {
     }
 
     /// Returns the lock, if its owner may commit a change at or below `at`.
-    pub fn blocking_lock(&self, at: Ts) -> Option<&Lock> {
+    pub(crate) fn blocking_lock(&self, at: Ts) -> Option<&Lock> {
         let changes = |lock: &&Lock| matches!(lock.kind, Kind::Put | Kind::Delete);
         self.lock.as_ref().filter(changes).filter(|lock| lock.start.max(lock.min_commit) <= at)
     }

@@ -68,7 +68,7 @@ impl Model {
         self.versions.entry(key.into()).or_default().insert(commit, Change::Put(value.into()));
     }
 
-    pub fn on_read(&mut self, read: Read) -> Outcome {
+    pub(crate) fn on_read(&mut self, read: Read) -> Outcome {
         self.check(&read)?;
         self.reads.push(read);
         Ok(())
@@ -94,7 +94,7 @@ impl Model {
     }
 
     /// Checks a decision that the store reports. By itself, it may only decide for a rollback.
-    pub fn on_decision(&mut self, start: Ts, commit: Ts) -> Outcome {
+    pub(crate) fn on_decision(&mut self, start: Ts, commit: Ts) -> Outcome {
         let earlier = self.decisions.get(&start).copied();
         if *self.decisions.entry(start).or_insert(0) == commit {
             return Ok(());

@@ -187,7 +187,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
 
     /// Splits region 1, which contains the first keys, at the key `at`. The left part becomes
     /// region 4, and store 3 leads it. The client is not told.
-    pub fn split_first_region(&mut self, at: &[u8]) {
+    pub(crate) fn split_first_region(&mut self, at: &[u8]) {
         let mut left = region(4, b"", at, 3);
         let mut right = region(1, at, b"m", 1);
         for (region, _) in [&mut left, &mut right] {
@@ -388,7 +388,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
     }
 
     /// Does the same as `committing`, for a transaction that puts `n`, puts `a` and deletes `z`.
-    pub fn committing_mixed(&mut self) -> Verdict<(u64, Vec<Sent>)> {
+    pub(crate) fn committing_mixed(&mut self) -> Verdict<(u64, Vec<Sent>)> {
         let start = self.begin()?;
         self.put(&[b"n", b"a"])?;
         self.say(What::Delete(b"z".to_vec()))?;

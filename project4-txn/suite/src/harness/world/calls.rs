@@ -138,7 +138,7 @@ impl Store<'_, '_> {
     ///
     /// # Errors
     /// As [`Store::in_memory`](super::Store::in_memory).
-    pub fn begin_one<Q: Responds>(&mut self, request: &Q) -> Outcome<Pending<Q::Response>> {
+    pub(crate) fn begin_one<Q: Responds>(&mut self, request: &Q) -> Outcome<Pending<Q::Response>> {
         let number = self.begin(vec![request.call()])?[0];
         Ok(Pending { number, response: PhantomData })
     }

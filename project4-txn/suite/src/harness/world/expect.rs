@@ -89,7 +89,7 @@ fn without_optional_notes(mut seen: Vec<Row>, expected: &[Row]) -> Vec<Row> {
 /// # Errors
 /// If the store holds other rows. `what` describes the last operation. The failure shows the rows
 /// that differ, and the earlier rows of their first key.
-pub fn expect_rows(store: &mut Store, what: &str, expected: &[Row]) -> Outcome {
+pub(crate) fn expect_rows(store: &mut Store, what: &str, expected: &[Row]) -> Outcome {
     let seen = without_optional_notes(store.rows()?, expected);
     let order = |rows: &[Row]| {
         let mut rows: Vec<(String, Row)> =

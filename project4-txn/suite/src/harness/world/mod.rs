@@ -31,7 +31,8 @@ use crate::harness::rows::Row;
 
 pub(crate) use brief::{Brief, show_keys};
 pub use calls::{Answers, Call, Pending, Raced, Responds};
-pub use expect::{expect_ok, expect_rows, show_error, wrong};
+pub(crate) use expect::expect_rows;
+pub use expect::{expect_ok, show_error, wrong};
 use last_call::LastCall;
 pub(crate) use read_errors::{expect_read_errors, expect_reader_errors};
 use recorder::Recorder;
@@ -323,7 +324,7 @@ impl<'w, 'a> Store<'w, 'a> {
     }
 
     /// Returns the number of storage reads since the last call of this method.
-    pub fn count_reads(&mut self) -> Outcome<u64> {
+    pub(crate) fn count_reads(&mut self) -> Outcome<u64> {
         match self.say(Input::Count)?.pop() {
             Some(Effect::Operations(count)) => Ok(count),
             other => Err(nonsense(other.as_ref())),

@@ -53,7 +53,7 @@ impl Groups {
     }
 
     /// Returns the members after the last change up to `index`, if there was one.
-    pub fn members_at(&self, index: u64) -> Option<&ConfState> {
+    pub(crate) fn members_at(&self, index: u64) -> Option<&ConfState> {
         self.confs.history().range(..=index).next_back().map(|(_, (conf, _))| conf)
     }
 

@@ -92,7 +92,13 @@ impl Monitors {
     }
 
     /// Checks a node after all its Readys were taken. Its state can now be compared with the disks.
-    pub fn on_rest(&mut self, when: When, nodes: &Nodes<'_>, id: u64, status: &Status) -> Outcome {
+    pub(crate) fn on_rest(
+        &mut self,
+        when: When,
+        nodes: &Nodes<'_>,
+        id: u64,
+        status: &Status,
+    ) -> Outcome {
         if status.role == Role::Leader {
             self.commits.on_leader(when, nodes, id, status.term)?;
             self.groups.on_leader(when, &nodes[&id], status)?;
@@ -106,7 +112,7 @@ impl Monitors {
     }
 
     /// Checks a message that leaves a node.
-    pub fn on_leave(&mut self, when: When, nodes: &Nodes<'_>, packet: &Packet) -> Outcome {
+    pub(crate) fn on_leave(&mut self, when: When, nodes: &Nodes<'_>, packet: &Packet) -> Outcome {
         let Some(node) = nodes.get(&packet.msg.from) else { return Ok(()) };
         self.votes.on_leave(when, node, packet)?;
         self.logs.on_leave(when, node, packet)

@@ -143,7 +143,7 @@ impl Disk {
 
     /// Returns the number of the first queued Ready whose write removes this entry. A crash right
     /// after that write loses the entry.
-    pub fn removed_by(&self, entry: &Entry) -> Option<u64> {
+    pub(crate) fn removed_by(&self, entry: &Entry) -> Option<u64> {
         let removes = |write: &Write| {
             let place =
                 write.entries.first().and_then(|first| entry.index.checked_sub(first.index));
@@ -197,7 +197,7 @@ impl Disk {
 
     /// Records that `index` was applied and is therefore committed. The applied index is on the
     /// same disk.
-    pub fn know_committed(&mut self, index: u64) {
+    pub(crate) fn know_committed(&mut self, index: u64) {
         for image in [&mut self.durable, &mut self.written] {
             image.hard.commit = image.hard.commit.max(index);
         }

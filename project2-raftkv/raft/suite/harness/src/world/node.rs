@@ -366,7 +366,7 @@ impl<'l> Node<'l> {
 
     /// Returns whether there is a membership change up to `index` that was handed out but not
     /// applied.
-    pub fn has_change(&self, index: u64) -> bool {
+    pub(crate) fn has_change(&self, index: u64) -> bool {
         self.changes.front().is_some_and(|entry| entry.index <= index)
     }
 

@@ -89,7 +89,7 @@ impl Recorder {
     }
 
     /// Records a start or a restart of a node.
-    pub fn boots(&mut self, now: Option<u64>, n: u64) {
+    pub(crate) fn boots(&mut self, now: Option<u64>, n: u64) {
         let life = self.lives.entry(n).or_default();
         *life += 1;
         let life = *life;

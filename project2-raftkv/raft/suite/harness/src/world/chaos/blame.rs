@@ -39,7 +39,7 @@ pub(super) struct Blame {
 
 impl Blame {
     /// Turns to a node or to the whole group, without a suspect.
-    pub fn turn_to(&mut self, node: Option<u64>) {
+    pub(crate) fn turn_to(&mut self, node: Option<u64>) {
         (self.node, self.suspects) = (node, 0..0);
     }
 
