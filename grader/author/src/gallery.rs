@@ -113,7 +113,7 @@ pub(crate) const PICTURES: [Picture; 9] = [
 ///
 /// # Errors
 /// A bug is not in the zoo or does not apply, a program does not build, or a test writes no trace.
-pub fn make(
+pub(crate) fn make(
     workspace: &Workspace,
     course: &Course,
     folder: &Path,

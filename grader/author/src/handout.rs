@@ -91,7 +91,7 @@ impl Scope {
     ///
     /// # Errors
     /// A name matches no stage.
-    pub fn solved<'a>(&self, course: &'a Course) -> Result<&'a [Stage]> {
+    pub(crate) fn solved<'a>(&self, course: &'a Course) -> Result<&'a [Stage]> {
         let Some(checkpoint) = &self.checkpoint else { return Ok(&[]) };
         let first = course.select(std::slice::from_ref(checkpoint))?;
         let first = first.first().map(|s| s.id.as_str());
@@ -147,7 +147,7 @@ fn is_warm_up(stage: &Stage) -> bool {
 /// # Errors
 /// The folder is not empty, the workspace is not a reference, a marker is wrong, or a solution
 /// would leak. Nothing is written in these cases.
-pub fn handout(
+pub(crate) fn handout(
     workspace: &Workspace,
     course: &Course,
     folder: &Path,

@@ -258,7 +258,7 @@ fn reached(record: &Path) -> Result<BTreeSet<String>> {
 }
 
 /// Renders a table of the holes, followed by the problems.
-pub fn render(climbed: &Climbed, paint: Paint) -> String {
+pub(crate) fn render(climbed: &Climbed, paint: Paint) -> String {
     let width = climbed.rungs.iter().map(|r| r.hole.len()).max().unwrap_or(0).max(4);
     let mut text = paint.dim(format!("{:<width$}  filled up to here  cut alone", "hole")) + "\n";
     for rung in &climbed.rungs {

@@ -63,7 +63,7 @@ pub struct Seeds {
 ///
 /// # Errors
 /// A program does not build, its sources change, or the progress cannot be saved.
-pub fn sweep(
+pub(crate) fn sweep(
     workspace: &Workspace,
     course: &Course,
     options: &Options,
@@ -165,7 +165,7 @@ impl Seeds {
 }
 
 /// Renders the results of these stages. Also returns whether all runs passed.
-pub fn render(swept: &Swept, stages: &[&Stage], seeds: u64, paint: Paint) -> (String, bool) {
+pub(crate) fn render(swept: &Swept, stages: &[&Stage], seeds: u64, paint: Paint) -> (String, bool) {
     let (mut text, mut failures, mut runs) = (String::new(), 0, 0);
     for test in stages.iter().flat_map(|stage| &stage.tests) {
         let Some(found) = swept.tests.get(&test.name) else { continue };

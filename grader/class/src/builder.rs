@@ -88,7 +88,7 @@ impl Workshop {
     ///
     /// # Errors
     /// The workspace is not the reference, or cargo's folders cannot be found.
-    pub fn new(
+    pub(crate) fn new(
         workspace: Workspace,
         sandbox: Sandbox,
         place: PathBuf,
@@ -145,17 +145,17 @@ impl Workshop {
     }
 
     /// Returns the sources of the reference.
-    pub fn reference(&self) -> &Sources {
+    pub(crate) fn reference(&self) -> &Sources {
         &self.reference
     }
 
     /// Returns the starter's sources of a package.
-    pub fn starter(&self, package: &str) -> &Files {
+    pub(crate) fn starter(&self, package: &str) -> &Files {
         &self.starter[package]
     }
 
     /// Returns the student packages that a package depends on, in course order.
-    pub fn below(&self, package: &str) -> &[String] {
+    pub(crate) fn below(&self, package: &str) -> &[String] {
         &self.below[package]
     }
 
@@ -166,7 +166,7 @@ impl Workshop {
 
     /// Sorts the files of a submission by package. Missing and fixed files are taken from the
     /// starter. A package without any source gets a note.
-    pub fn sort(&self, files: &Files) -> (Sources, Vec<String>) {
+    pub(crate) fn sort(&self, files: &Files) -> (Sources, Vec<String>) {
         let (mut sources, mut notes) = (Sources::new(), Vec::new());
         for (package, folder) in &self.folders {
             let source = format!("{folder}/src/");
@@ -189,7 +189,7 @@ impl Workshop {
 
     /// Returns two hashes, joined by a hyphen. The first covers everything that affects verdicts.
     /// The second covers the course file, with its weights.
-    pub fn rules(&self) -> String {
+    pub(crate) fn rules(&self) -> String {
         let mut tests = format!("{:?} {:?}", self.course.limits, self.given);
         for Stage { id, package, suite, judge, holes, tests: all, .. } in &self.course.stages {
             let holes: Vec<_> = holes.iter().map(|hole| &hole.file).collect();
@@ -242,7 +242,7 @@ impl Workshop {
     }
 
     /// Returns the judge of a stage.
-    pub fn judge(&self, stage: &Stage) -> PathBuf {
+    pub(crate) fn judge(&self, stage: &Stage) -> PathBuf {
         self.judges[&stage.judge].clone()
     }
 
@@ -251,7 +251,7 @@ impl Workshop {
     ///
     /// # Errors
     /// A file cannot be written.
-    pub fn subject(&self, base: Base, package: &str, program: &Path) -> Result<PathBuf> {
+    pub(crate) fn subject(&self, base: Base, package: &str, program: &Path) -> Result<PathBuf> {
         use std::os::unix::fs::PermissionsExt;
         let folder = self.place.join("run").join(format!("{base:?}-{package}").to_lowercase());
         fs::create_dir_all(&folder).context("the folder of programs cannot be made")?;
@@ -273,7 +273,7 @@ impl Workshop {
     }
 
     /// Returns the sandbox settings for a submission's program.
-    pub fn room(&self, program: &Path) -> Policy {
+    pub(crate) fn room(&self, program: &Path) -> Policy {
         Policy {
             readable: vec![self.sandbox.helper.clone(), program.to_owned()],
             folder: "/tmp".into(),
@@ -286,7 +286,7 @@ impl Workshop {
     ///
     /// # Errors
     /// A folder cannot be removed.
-    pub fn clean(&self) -> Result<()> {
+    pub(crate) fn clean(&self) -> Result<()> {
         if self.sandbox.kind == crate::sandbox::Kind::Uid {
             files::sweep_user(self.sandbox.uid);
         }
@@ -297,7 +297,7 @@ impl Workshop {
     }
 
     /// Returns the folder of a package in the sandbox.
-    pub fn folder(&self, package: &str) -> PathBuf {
+    pub(crate) fn folder(&self, package: &str) -> PathBuf {
         self.course_folder().join(&self.folders[package])
     }
 

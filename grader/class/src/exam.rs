@@ -75,7 +75,7 @@ pub(crate) struct Exam {
 }
 
 impl Exam {
-    pub fn run(self, here: &Path) -> Result<ExitCode> {
+    pub(crate) fn run(self, here: &Path) -> Result<ExitCode> {
         let course = Workspace::find(here)?.course()?;
         let selected = course.select(&self.stages)?;
         let stages = selected.iter().map(|stage| stage.id.to_lowercase()).collect();

@@ -54,7 +54,7 @@ fn folders_of(path: &str) -> impl Iterator<Item = &str> {
 ///
 /// # Errors
 /// A file cannot be read or written.
-pub fn copy(from: &Path, to: &Path, owner: Option<u32>) -> Result<()> {
+pub(crate) fn copy(from: &Path, to: &Path, owner: Option<u32>) -> Result<()> {
     copy_below(from, to, owner)
         .with_context(|| format!("{} cannot be copied to {}", from.display(), to.display()))
 }

@@ -109,7 +109,7 @@ pub fn list(folder: &Path) -> Result<(Vec<Submission>, Vec<String>)> {
 ///
 /// # Errors
 /// The path does not exist.
-pub fn single(path: &Path) -> Result<Submission> {
+pub(crate) fn single(path: &Path) -> Result<Submission> {
     let path =
         path.canonicalize().with_context(|| format!("{} cannot be opened", path.display()))?;
     Ok(Submission { id: unique_id(&stem(&path), &mut BTreeSet::new()), path })

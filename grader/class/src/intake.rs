@@ -55,7 +55,7 @@ pub(crate) struct Accepted {
 
 impl Intake {
     /// Prepares to read submissions for these stages. `starter` must contain the starter's record.
-    pub fn new(
+    pub(crate) fn new(
         workspace: &Workspace,
         course: &Course,
         stages: &[&Stage],
@@ -105,7 +105,7 @@ impl Intake {
 
     /// Returns true if an entry is on the track "Raft from a blank file", or `None` if it does not
     /// show its track.
-    pub fn is_on_track(&self, entry: &Entry) -> Option<bool> {
+    pub(crate) fn is_on_track(&self, entry: &Entry) -> Option<bool> {
         let files = self.unpack(entry).ok()?;
         HandedIn::new(files.sources, &files.others).is_on_track
     }
@@ -122,7 +122,7 @@ impl Intake {
     }
 
     /// Reads an entry. The error is the reason for a refusal.
-    pub fn read(&self, entry: &Entry) -> Result<Accepted, String> {
+    pub(crate) fn read(&self, entry: &Entry) -> Result<Accepted, String> {
         let Unpacked { sources, others, notes, flags } = self.unpack(entry)?;
         let mut work = HandedIn::new(sources, &others);
         let solved = Solved::in_submission(&work.sources, work.record.as_ref());
@@ -211,7 +211,7 @@ fn earlier_files(
 
 impl Accepted {
     /// Returns a hash of the sources, and a hash that also covers the remarks.
-    pub fn hashes(&self) -> (String, String) {
+    pub(crate) fn hashes(&self) -> (String, String) {
         let code = seeds::hash(self.sources.iter().flat_map(|(p, c)| [p.as_bytes(), c.as_slice()]));
         let all = [&code].into_iter().chain(&self.notes).chain(&self.flags);
         let all = seeds::hash(all.map(String::as_bytes));

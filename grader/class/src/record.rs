@@ -90,7 +90,7 @@ impl Score {
     }
 
     /// Returns the reasons for a review.
-    pub fn reasons(&self) -> Vec<String> {
+    pub(crate) fn reasons(&self) -> Vec<String> {
         let why = match &self.result {
             GradingResult::Graded => None,
             GradingResult::Refused { why } | GradingResult::Void { why } => Some(why),
@@ -179,7 +179,7 @@ impl Verdict {
     }
 
     /// Returns true if the test passed.
-    pub fn passed(&self) -> bool {
+    pub(crate) fn passed(&self) -> bool {
         self.verdict == Status::Pass
     }
 }

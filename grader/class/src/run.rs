@@ -199,7 +199,7 @@ fn update_others(scores: &mut [Score], blanks: &[Score], out: &Path) -> Result<u
 /// # Errors
 /// A folder is not a report, two folders have different records of one student, or the
 /// conditions differ. `out` is unchanged then.
-pub fn merge(out: &Path, shards: &[PathBuf]) -> Result<Vec<Score>> {
+pub(crate) fn merge(out: &Path, shards: &[PathBuf]) -> Result<Vec<Score>> {
     let mut conditions: Vec<Conditions> = Vec::new();
     // The folder and the text of each student's record.
     let mut records = BTreeMap::<String, (&Path, Vec<u8>)>::new();

@@ -51,7 +51,7 @@ pub fn secret(path: &Path) -> Result<Vec<u8>> {
 }
 
 /// Returns a hash as text.
-pub fn hash<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> String {
+pub(crate) fn hash<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> String {
     let mut hasher = Sha256::new();
     for part in parts {
         hasher.update((part.len() as u64).to_le_bytes());

@@ -81,7 +81,7 @@ impl Grading<'_> {
     /// # Errors
     /// The grader itself has a problem, such as a full disk. Problems of the submission are in its
     /// score.
-    pub fn grade(&self, id: &str, files: &Files) -> Result<(Score, Times)> {
+    pub(crate) fn grade(&self, id: &str, files: &Files) -> Result<(Score, Times)> {
         self.grade_timed(id, files).map(|(score, times, _)| (score, times))
     }
 
@@ -155,12 +155,12 @@ impl Grading<'_> {
     }
 
     /// Creates a score without points.
-    pub fn blank(&self, id: &str, result: GradingResult) -> Score {
+    pub(crate) fn blank(&self, id: &str, result: GradingResult) -> Score {
         Score { id: id.to_owned(), result, ..blank(&self.stages, &self.conditions) }
     }
 
     /// Returns the packages of the graded stages, in course order.
-    pub fn packages(&self) -> Vec<&str> {
+    pub(crate) fn packages(&self) -> Vec<&str> {
         let all = self.workshop.course.packages();
         all.into_iter().filter(|package| !self.stages_of(package).is_empty()).collect()
     }

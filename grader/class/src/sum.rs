@@ -48,7 +48,7 @@ fn share(stage: &StageScore, of: impl Fn(&TestScore) -> f64) -> f64 {
 }
 
 /// Returns the points of a stage.
-pub fn points(stage: &StageScore) -> f64 {
+pub(crate) fn points(stage: &StageScore) -> f64 {
     round(f64::from(stage.worth) * ((1.0 - OWN) * on_ours(stage) + OWN * on_own(stage)))
 }
 
@@ -70,7 +70,7 @@ pub(crate) fn round(points: f64) -> f64 {
 }
 
 /// Counts the tests of a stage with this verdict on the reference's earlier projects.
-pub fn count(stage: &StageScore, status: Status) -> usize {
+pub(crate) fn count(stage: &StageScore, status: Status) -> usize {
     stage.tests.iter().filter(|test| test.ours.verdict == status).count()
 }
 

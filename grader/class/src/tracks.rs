@@ -27,7 +27,7 @@ pub(crate) struct Tracks {
 
 impl Tracks {
     /// Finds the tracks that a course offers. `own_raft` makes the blank file the first.
-    pub fn of(course: Workspace, own_raft: bool) -> Result<Self> {
+    pub(crate) fn of(course: Workspace, own_raft: bool) -> Result<Self> {
         let has_two = track::is_offered(&course) || own_raft && !track::is_on(&course);
         let blank_file = has_two.then(|| track::reference(&course)).transpose()?;
         let mut references: Vec<Workspace> = [course].into_iter().chain(blank_file).collect();
@@ -37,12 +37,12 @@ impl Tracks {
         Ok(Tracks { references })
     }
 
-    pub fn first(&self) -> &Workspace {
+    pub(crate) fn first(&self) -> &Workspace {
         &self.references[0]
     }
 
     /// Returns each reference with its entries.
-    pub fn sort(self, entries: Vec<&Entry>) -> Result<Vec<(Workspace, Vec<&Entry>)>> {
+    pub(crate) fn sort(self, entries: Vec<&Entry>) -> Result<Vec<(Workspace, Vec<&Entry>)>> {
         let mut parts = (entries, Vec::new());
         if let [first, second] = &self.references[..] {
             // The blank-file track has the source folders of both.

@@ -125,8 +125,8 @@ fn the_twins_have_the_fields_of_the_simulators_types() {
 
     let mut row = sim::play::Row::new("n1".into(), "leader", vec!["crash n1".into()]);
     row.log.push(sim::play::Cell::default());
-    let mut played = sim::play::Played::default();
-    played.board = sim::play::Board::new(vec!["run".into()], &[]).panel("nodes", [row].into_iter());
+    let board = sim::play::Board::new(vec!["run".into()], &[]).panel("nodes", [row].into_iter());
+    let mut played = sim::play::Played { board, ..Default::default() };
     played.steps.push(sim::play::Step::default());
     for cause in [Wrong, Unexpected, Unwritten, Broke, Crashed] {
         played.broken.push(sim::play::Stop::new(cause, "why"));

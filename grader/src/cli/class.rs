@@ -27,7 +27,7 @@ impl Class {
     ///
     /// # Errors
     /// See [`hand_over`].
-    pub fn run(mut self, app: &App) -> Result<ExitCode> {
+    pub(crate) fn run(mut self, app: &App) -> Result<ExitCode> {
         // The flag is among the arguments already if it came after a folder.
         if app.plain && !self.arguments.contains(&"--plain".into()) {
             self.arguments.push("--plain".into());

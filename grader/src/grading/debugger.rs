@@ -34,7 +34,7 @@ const CASE_BEGINS: &str = "begin_small_case";
 ///
 /// # Errors
 /// There is no such test, or it does not build.
-pub fn commands(
+pub(crate) fn commands(
     workspace: &Workspace,
     course: &Course,
     name: &str,

@@ -22,7 +22,7 @@ const DEMO: &str = "grader/sim/examples/figure8/main.rs";
 ///
 /// # Errors
 /// The demo does not exist, cargo cannot be started, or the page cannot be written.
-pub fn demo(workspace: &Workspace, seed: Option<u64>) -> Result<ExitCode> {
+pub(crate) fn demo(workspace: &Workspace, seed: Option<u64>) -> Result<ExitCode> {
     if !workspace.root.join(DEMO).is_file() {
         bail!("this course has no demo: {DEMO} is missing");
     }

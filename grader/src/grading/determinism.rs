@@ -70,7 +70,7 @@ impl Earlier {
     const FILE: &str = "failed-seeds.json";
 
     /// Reads the record. Call it before the build.
-    pub fn load(workspace: &Workspace) -> Self {
+    pub(crate) fn load(workspace: &Workspace) -> Self {
         let sources = fingerprint(workspace);
         let text = fs::read(workspace.scratch().join(Self::FILE)).unwrap_or_default();
         let known = serde_json::from_slice(&text).ok().filter(|k: &Self| k.sources == sources);
@@ -78,7 +78,7 @@ impl Earlier {
     }
 
     /// Records the failures of a run. Returns a warning if an earlier one has passed in it.
-    pub fn compare(
+    pub(crate) fn compare(
         mut self,
         workspace: &Workspace,
         course: &Course,

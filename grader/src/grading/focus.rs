@@ -50,7 +50,7 @@ pub struct Focused {
 
 /// Runs the selected tests, and chooses the stage to explain. `news` gets the text about each stage
 /// that turns green, unless `progress` is silent.
-pub fn grade(
+pub(crate) fn grade(
     workspace: &Workspace,
     course: &Course,
     options: &Options,
@@ -243,7 +243,7 @@ impl Focused {
     }
 
     /// Explains the failure with this number, counted from 0. Empty if all tests passed.
-    pub fn explain(
+    pub(crate) fn explain(
         &self,
         workspace: &Workspace,
         course: &Course,
@@ -286,7 +286,7 @@ impl Focused {
 
 /// Explains a failure of the first stage that did not pass, with its hint if it was explained
 /// before. The numbers begin at 0 and wrap around. Without a failure, explains the next task.
-pub fn explain(
+pub(crate) fn explain(
     workspace: &Workspace,
     context: &Context<'_>,
     report: &Report,

@@ -52,7 +52,7 @@ pub(crate) fn of_report(workspace: &Workspace, course: &Course, report: &Report)
 
 /// Returns the most likely places in the package of this stage and in the student's packages below
 /// it, in the form `file:line: word: why`.
-pub fn suspects(workspace: &Workspace, course: &Course, stage: &Stage) -> Vec<String> {
+pub(crate) fn suspects(workspace: &Workspace, course: &Course, stage: &Stage) -> Vec<String> {
     let lines = written_lines(workspace, course, stage);
     let mut found = Vec::new();
     let mut search = |why: &str, word_of: &dyn Fn(&str) -> Option<String>| {

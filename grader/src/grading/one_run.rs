@@ -54,7 +54,7 @@ pub(crate) struct Held {
 
 impl Held {
     /// Starts a test, and reads its output to the end.
-    pub fn collect(mut command: Command) -> io::Result<(Child, Held)> {
+    pub(crate) fn collect(mut command: Command) -> io::Result<(Child, Held)> {
         let ((out, to_out), (err, mut to_err)) = (io::pipe()?, io::pipe()?);
         if streams_are_joined() {
             // One pipe keeps `println!` and `dbg!` in order.
@@ -88,7 +88,7 @@ impl Held {
     }
 
     /// Prints the run and the small cases that this outcome describes.
-    pub fn print(self, outcome: &Outcome) {
+    pub(crate) fn print(self, outcome: &Outcome) {
         // A process without a verdict has died in its last run.
         let last = outcome.world.schedule.is_some() || outcome.seed.is_none();
         for mut stream in self.streams {

@@ -292,4 +292,4 @@ pub fn stay_on_core(worker: usize, workers: usize) {
 
 /// Does nothing on other systems.
 #[cfg(not(target_os = "linux"))]
-pub fn stay_on_core(_: usize, _: usize) {}
+pub(crate) fn stay_on_core(_: usize, _: usize) {}

@@ -84,7 +84,7 @@ pub fn replay(
 }
 
 /// Describes a passed replay in one sentence. Empty if the test did not pass.
-pub fn sentence(report: &Report) -> String {
+pub(crate) fn sentence(report: &Report) -> String {
     let Some(test) = report.stages.first().and_then(|s| s.tests.first()) else {
         return String::new();
     };
@@ -103,7 +103,7 @@ pub fn sentence(report: &Report) -> String {
 ///
 /// # Errors
 /// A program does not build.
-pub fn programs(
+pub(crate) fn programs(
     workspace: &Workspace,
     course: &Course,
     stage: &Stage,

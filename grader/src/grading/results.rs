@@ -84,7 +84,7 @@ impl Results {
     ///
     /// # Errors
     /// The sources cannot be read.
-    pub fn load(workspace: &Workspace, course: &Course) -> Result<Self> {
+    pub(crate) fn load(workspace: &Workspace, course: &Course) -> Result<Self> {
         let text = fs::read(workspace.scratch().join(FILE)).ok();
         let known = text.and_then(|text| serde_json::from_slice::<Results>(&text).ok());
         let known = known.unwrap_or_default();
@@ -221,7 +221,7 @@ impl Results {
     }
 
     /// Returns the progress of a hole.
-    pub fn of(&self, stage: &Stage, hole: &Hole) -> Progress {
+    pub(crate) fn of(&self, stage: &Stage, hole: &Hole) -> Progress {
         if self.broken.get(&stage.package) == Some(&self.now) {
             return Progress::Broken;
         }

@@ -259,7 +259,7 @@ impl Runner {
 
     /// Returns the limits of each process. The processor time is shorter than the time limit,
     /// so that an endless loop can be distinguished from a process that waits.
-    pub fn limits(&self) -> Limits {
+    pub(crate) fn limits(&self) -> Limits {
         Limits {
             memory_mib: self.limits.memory_mib,
             cpu_seconds: (self.limits.backstop_seconds * 2 / 3).max(1),
@@ -274,7 +274,7 @@ fn allocates_endlessly(job: &Job, outcome: &Outcome) -> bool {
 }
 
 /// Returns the arguments for the test program or the judge.
-pub fn arguments(job: &Job) -> Vec<std::ffi::OsString> {
+pub(crate) fn arguments(job: &Job) -> Vec<std::ffi::OsString> {
     let mut arguments: Vec<std::ffi::OsString> = vec!["grade".into(), (&job.test).into()];
     if !job.secret {
         arguments.extend(["--seeds".into(), seeds(job).into()]);

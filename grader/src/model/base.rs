@@ -95,7 +95,7 @@ impl Base {
 
     /// The functions whose body is this hole. Helpers, fields and imports that belonged to the hole
     /// are not recorded.
-    pub fn bodies(&self, id: &str) -> Vec<CutBody> {
+    pub(crate) fn bodies(&self, id: &str) -> Vec<CutBody> {
         let mut bodies = Vec::new();
         for (file, text) in &self.sources {
             let mut calls = holes::calls(text);

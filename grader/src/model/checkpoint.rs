@@ -47,7 +47,7 @@ impl Solved {
     ///
     /// # Errors
     /// A folder of the starter cannot be listed.
-    pub fn of(workspace: &Workspace) -> Result<Self> {
+    pub(crate) fn of(workspace: &Workspace) -> Result<Self> {
         // The reference has no record. If it is damaged, the commands that need it say so.
         let Ok(record) = Base::read(workspace) else { return Ok(Solved::default()) };
         Ok(Solved::in_sources(&read(&workspace.root, &record.folders())?, Some(&record)))

@@ -103,7 +103,7 @@ pub fn ignored_changes(base: &Base, read: impl Fn(&str) -> Option<Vec<u8>>) -> V
 
 /// Returns the first lines of `cargo grade`: a note for each kind of changed course file. The text
 /// is empty in the reference, which has no record of original files.
-pub fn notes(workspace: &Workspace, course: &Course) -> String {
+pub(crate) fn notes(workspace: &Workspace, course: &Course) -> String {
     let Ok(base) = Base::read(workspace) else { return String::new() };
     let read = |path: &str| fs::read(workspace.root.join(path)).ok();
     let mut changes = Given::of(workspace, course).changes(|path| {

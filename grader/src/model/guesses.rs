@@ -36,13 +36,8 @@ impl Guesses {
     }
 
     /// Returns the ids of the holes that are listed for a test.
-    pub fn of(&self, test: &str) -> &[String] {
+    pub(crate) fn of(&self, test: &str) -> &[String] {
         self.0.get(test).map_or(&[], |(_, holes)| holes)
-    }
-
-    /// Returns true if no test has an entry.
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
     }
 
     /// Iterates over the line number, the test and the holes of each entry.

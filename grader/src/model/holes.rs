@@ -147,7 +147,7 @@ impl Holes {
     }
 
     /// Returns the place of a hole, if its call or marker is still there.
-    pub fn spot(&self, id: &str) -> Option<&Spot> {
+    pub(crate) fn spot(&self, id: &str) -> Option<&Spot> {
         self.unwritten.get(id).or_else(|| self.reference.get(id)).and_then(|spots| spots.first())
     }
 
@@ -169,7 +169,7 @@ impl Holes {
 
     /// Returns the next unwritten hole in course order. A warm-up counts only after the student has
     /// started it.
-    pub fn next<'a>(&self, course: &'a Course) -> Option<(&'a Stage, &'a Hole)> {
+    pub(crate) fn next<'a>(&self, course: &'a Course) -> Option<(&'a Stage, &'a Hole)> {
         let open = |hole: &Hole| self.state(&hole.id) == State::Unwritten;
         let left_out =
             |stage: &Stage| stage.is_earlier() || stage.points == 0 && stage.holes.iter().all(open);
@@ -262,7 +262,7 @@ impl Holes {
     }
 
     /// Describes a hole: `hole 1.write in file:line (about 15 minutes)`.
-    pub fn describe(&self, hole: &Hole) -> String {
+    pub(crate) fn describe(&self, hole: &Hole) -> String {
         let place = self.spot(&hole.id).map_or_else(|| hole.file.clone(), Spot::to_string);
         format!("hole {} in {place} (about {} minutes)", hole.id, hole.minutes)
     }

@@ -25,7 +25,7 @@ impl Function<'_> {
 
     /// Finds this function of `ours` in another version of the file. Functions with the same name
     /// are told apart by their order, so both versions must have equally many.
-    pub fn counterpart<'f, 't>(
+    pub(crate) fn counterpart<'f, 't>(
         &self,
         ours: &[Function<'_>],
         others: &'f [Function<'t>],

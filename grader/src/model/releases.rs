@@ -47,7 +47,7 @@ impl Moves {
     ///
     /// # Errors
     /// A line does not have two paths.
-    pub fn read(workspace: &Workspace) -> Result<Self> {
+    pub(crate) fn read(workspace: &Workspace) -> Result<Self> {
         let list = workspace.read(MOVED).unwrap_or_default();
         let lines = tree::entries(&list);
         let parse = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
@@ -60,7 +60,7 @@ impl Moves {
 
     /// Removes the files with old paths from `sources`, and merges their changes into the new ones.
     /// The solution of a former hole stays behind, because the function is given now.
-    pub fn follow(&self, sources: &mut Files, old: &Base, starter: &Files) -> Vec<Moved> {
+    pub(crate) fn follow(&self, sources: &mut Files, old: &Base, starter: &Files) -> Vec<Moved> {
         let mut moved = Vec::new();
         for (from, to) in &self.paths {
             let Some(original) = old.sources.get(from) else { continue };

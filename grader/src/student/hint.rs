@@ -29,7 +29,7 @@ const TIERS: [&str; 3] = ["a question", "where to look", "an outline"];
 ///
 /// # Errors
 /// There is no such hole, it has no hints, or no id was given and no work is left.
-pub fn next(
+pub(crate) fn next(
     workspace: &Workspace,
     course: &Course,
     holes: &Holes,

@@ -22,7 +22,12 @@ pub struct Known<'a> {
 }
 
 /// Renders the stages with their holes and tests.
-pub fn render(course: &Course, stages: &[&Stage], known: &Known<'_>, paint: Paint) -> String {
+pub(crate) fn render(
+    course: &Course,
+    stages: &[&Stage],
+    known: &Known<'_>,
+    paint: Paint,
+) -> String {
     let holes = known.holes;
     let failure = known.results.current_failure(course, holes);
     let suspect =

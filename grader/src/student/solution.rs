@@ -32,7 +32,7 @@ const GIVEN_UP: &str = "given-up.json";
 ///
 /// # Errors
 /// There is no such hole, its tests do not pass yet, or no solution can be found.
-pub fn show(
+pub(crate) fn show(
     workspace: &Workspace,
     course: &Course,
     id: &str,
@@ -67,7 +67,7 @@ pub fn show(
 }
 
 /// The holes whose solution was shown before their tests passed.
-pub fn given_up(workspace: &Workspace) -> BTreeSet<String> {
+pub(crate) fn given_up(workspace: &Workspace) -> BTreeSet<String> {
     let text = fs::read(workspace.scratch().join(GIVEN_UP)).ok();
     text.and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
 }

@@ -17,7 +17,7 @@ use crate::model::workspace::Workspace;
 ///
 /// # Errors
 /// A stage is unknown, or a file cannot be read or written.
-pub fn tidy(workspace: &Workspace, course: &Course, stages: &[&Stage]) -> Result<String> {
+pub(crate) fn tidy(workspace: &Workspace, course: &Course, stages: &[&Stage]) -> Result<String> {
     let holes = Holes::find(workspace, course)?;
     let folders = workspace.student_folders(course)?;
     let (mut changed, mut text) = (Files::new(), String::new());

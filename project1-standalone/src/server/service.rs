@@ -101,7 +101,7 @@ impl<S: Storage> TikvService<S> {
     }
 
     /// Returns the service for tonic's server, with our limit for requests.
-    pub fn into_server(self) -> TikvServer<Self> {
+    pub(crate) fn into_server(self) -> TikvServer<Self> {
         TikvServer::new(self).max_decoding_message_size(MAX_REQUEST_LEN)
     }
 

@@ -126,7 +126,7 @@ impl<N: Neighbours> Transport<N> {
     }
 
     /// Sends a message, or drops it.
-    pub fn send(&mut self, message: RaftMessage) {
+    pub(crate) fn send(&mut self, message: RaftMessage) {
         self.link(message.to_peer.map_or(0, |peer| peer.store_id)).send(message);
     }
 
@@ -142,7 +142,7 @@ impl<N: Neighbours> Transport<N> {
 
     /// Sends a snapshot on a separate stream, and reports the result to the loop. If the region's
     /// previous snapshot is still on its way to that store, its result counts for both.
-    pub fn stream(&self, stream: SnapStream) {
+    pub(crate) fn stream(&self, stream: SnapStream) {
         let (region, to) = (stream.message.region_id, stream.to_store());
         let shared = self.shared.clone();
         let begun = shared.transfers().begin(to, region, Instant::now());

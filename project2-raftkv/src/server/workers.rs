@@ -111,7 +111,7 @@ impl KvWriter {
     ///
     /// # Errors
     /// The thread cannot be started.
-    pub fn start<J: Send + 'static>(
+    pub(crate) fn start<J: Send + 'static>(
         kv: Engine,
         done: UnboundedSender<Done<J>>,
         took: impl Fn(Duration, Durability) + Send + 'static,
@@ -138,7 +138,7 @@ impl KvWriter {
     ///
     /// # Errors
     /// Any error of the disk, or the writer thread has ended.
-    pub fn write(&self, mut write: KvWrite, idle: bool) -> Result<bool> {
+    pub(crate) fn write(&self, mut write: KvWrite, idle: bool) -> Result<bool> {
         if self.pace.add(write.batch.len() as u64) {
             write.durability = Durability::Immediate;
         }

@@ -214,12 +214,13 @@ fn end_of_log(peer: &stores::Peer) -> Vec<Cell> {
 }
 
 fn cell(view: &RegionView, index: u64, term: u64) -> Cell {
-    let mut cell = Cell::default();
-    cell.index = index;
-    cell.term = term;
-    // A store shows only the digest of an entry, so a dot stands for its content.
-    cell.value = "·".into();
-    cell.committed = index <= view.commit;
-    cell.durable = index <= view.persisted;
-    cell
+    Cell {
+        index,
+        term,
+        // A store shows only the digest of an entry, so a dot stands for its content.
+        value: "·".into(),
+        committed: index <= view.commit,
+        durable: index <= view.persisted,
+        ..Cell::default()
+    }
 }

@@ -58,9 +58,7 @@ impl Game<'_, '_> {
         self.setup_lines += 1;
 
         let waited = caught(|| self.pass_until(PATIENCE, Self::has_first_leaders));
-        let mut turn = Turn::default();
-        turn.failure = waited.err().map(Stop::from);
-        Ok(turn)
+        Ok(Turn { failure: waited.err().map(Stop::from), ..Turn::default() })
     }
 
     fn has_first_leaders(&self) -> bool {

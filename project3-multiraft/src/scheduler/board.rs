@@ -133,10 +133,3 @@ impl Board<'_> {
 fn count(many: usize) -> i64 {
     i64::try_from(many).unwrap_or(i64::MAX)
 }
-
-// This is not in store.rs, because `class` compiles that file as an older checkpoint has it.
-impl StoreInfo {
-    pub(super) fn is_short_of_space(&self) -> bool {
-        self.stats.as_ref().is_some_and(|stats| stats.is_short_of_space)
-    }
-}

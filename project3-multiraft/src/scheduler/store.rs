@@ -62,6 +62,11 @@ impl StoreInfo {
         self.store.state() == StoreState::Tombstone
     }
 
+    /// Returns true if the store has reported that its disk is almost full.
+    pub(super) fn is_short_of_space(&self) -> bool {
+        self.stats.as_ref().is_some_and(|stats| stats.is_short_of_space)
+    }
+
     /// Returns true if the store's data counts as lost: it is a tombstone, or its health is
     /// [`Health::Down`].
     pub fn is_lost(&self, now: Millis, config: &Config) -> bool {

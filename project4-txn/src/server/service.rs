@@ -147,7 +147,7 @@ impl<S: Storage> TxnService<S> {
     }
 
     /// Converts this to a tonic service with our limit for the size of requests.
-    pub fn into_server(self) -> TikvServer<Self> {
+    pub(crate) fn into_server(self) -> TikvServer<Self> {
         TikvServer::new(self).max_decoding_message_size(MAX_REQUEST_LEN)
     }
 

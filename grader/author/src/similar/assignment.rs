@@ -25,7 +25,7 @@ impl Assignment {
     ///
     /// # Errors
     /// A name fits no stage, or a manifest cannot be read.
-    pub fn of(workspace: &Workspace, course: &Course, stages: &[String]) -> Result<Self> {
+    pub(crate) fn of(workspace: &Workspace, course: &Course, stages: &[String]) -> Result<Self> {
         let mut folders = BTreeSet::new();
         if stages.is_empty() {
             return Ok(Assignment { folders });
@@ -41,7 +41,7 @@ impl Assignment {
     }
 
     /// Removes all other files from a work.
-    pub fn limit(&self, work: &mut Work) {
+    pub(crate) fn limit(&self, work: &mut Work) {
         if self.folders.is_empty() {
             return;
         }
@@ -51,7 +51,7 @@ impl Assignment {
     }
 
     /// Returns the sentence that names the folders, unless all crates count.
-    pub fn describe(&self) -> Option<String> {
+    pub(crate) fn describe(&self) -> Option<String> {
         let folders = Vec::from_iter(self.folders.iter().map(|path| path.trim_end_matches('/')));
         (!folders.is_empty()).then(|| format!("Only this code is compared: {}", folders.join(", ")))
     }

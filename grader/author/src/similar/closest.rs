@@ -156,7 +156,7 @@ impl Row {
     }
 
     /// Returns the name of the match, with its mark.
-    pub fn with(&self, works: &[Work]) -> String {
+    pub(crate) fn with(&self, works: &[Work]) -> String {
         let name = &works[self.pair.right].name;
         self.mark.map_or_else(|| name.clone(), |mark| format!("{name} ({mark})"))
     }

@@ -62,7 +62,7 @@ pub(super) const WORTH: f64 = 0.05;
 const CARRIES: f64 = 0.5;
 
 /// Returns the works that contain a mistake of the zoo.
-pub fn carriers(corpus: &Corpus) -> Vec<Carrier> {
+pub(crate) fn carriers(corpus: &Corpus) -> Vec<Carrier> {
     let mut found = Vec::new();
     for (work, of) in corpus.works.iter().enumerate().filter(|(_, w)| w.kind != Kind::Reference) {
         let own: BTreeSet<u64> =
@@ -102,7 +102,7 @@ struct Weighed {
 impl<'a> Comparison<'a> {
     /// Compares works whose own code is known. `own` has the same order as `works`, and
     /// `with_solved` replaces some of it against the reference.
-    pub fn new(
+    pub(crate) fn new(
         works: &'a [Work],
         own: Vec<OwnCode>,
         with_solved: BTreeMap<usize, OwnCode>,
@@ -137,7 +137,7 @@ impl<'a> Comparison<'a> {
     }
 
     /// Returns the number of works in the class.
-    pub fn class(&self) -> usize {
+    pub(crate) fn class(&self) -> usize {
         self.students.len()
     }
 
@@ -150,18 +150,18 @@ impl<'a> Comparison<'a> {
     }
 
     /// Returns true if the student has code that counts against works of this kind.
-    pub fn has_code(&self, student: usize, against: Kind) -> bool {
+    pub(crate) fn has_code(&self, student: usize, against: Kind) -> bool {
         self.code(student, against).1.shares.is_some()
     }
 
     /// Returns a student's share in a work.
-    pub fn share(&self, student: usize, work: usize) -> f64 {
+    pub(crate) fn share(&self, student: usize, work: usize) -> f64 {
         let (_, weighed) = self.code(student, self.works[work].kind);
         weighed.shares.as_ref().map_or(0.0, |all| all[work])
     }
 
     /// Returns the words that mark a student's match with a work, if its code came solved.
-    pub fn mark(&self, student: usize, work: usize) -> Option<&'static str> {
+    pub(crate) fn mark(&self, student: usize, work: usize) -> Option<&'static str> {
         if self.works[work].kind != Kind::Reference || !self.with_solved.contains_key(&student) {
             return None;
         }
@@ -171,14 +171,14 @@ impl<'a> Comparison<'a> {
     }
 
     /// Finds the spans of a student's work in another one.
-    pub fn pair(&self, left: usize, right: usize, share: f64) -> Pair {
+    pub(crate) fn pair(&self, left: usize, right: usize, share: f64) -> Pair {
         let (code, Weighed { weights, .. }) = self.code(left, self.works[right].kind);
         let weight = |hash| weights[weights.partition_point(|(other, _)| *other < hash)].1;
         Pair { left, right, share, spans: spans::between(code, &self.own[right], weight) }
     }
 
     /// Works like [`pairs`].
-    pub fn pairs(&self) -> Vec<Pair> {
+    pub(crate) fn pairs(&self) -> Vec<Pair> {
         let mut worthy = Vec::new();
         for left in 0..self.class() {
             for right in left + 1..self.works.len() {

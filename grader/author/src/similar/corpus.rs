@@ -186,7 +186,7 @@ pub(crate) struct Remarks {
 
 impl Remarks {
     /// Returns a sentence for each checkpoint that a student took, whether it was named or not.
-    pub fn checkpoints(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn checkpoints(&self) -> impl Iterator<Item = String> {
         let named = self.takers.iter().map(|(checkpoint, names)| {
             format!("The code of checkpoint {checkpoint} is left out for: {}", names.join("; "))
         });
@@ -474,7 +474,7 @@ fn mistakes(
 }
 
 /// For each fingerprint, counts how many works of the class have it.
-pub fn frequency(works: &[Work]) -> BTreeMap<u64, usize> {
+pub(crate) fn frequency(works: &[Work]) -> BTreeMap<u64, usize> {
     let mut count = BTreeMap::new();
     for work in works.iter().filter(|w| w.kind == Kind::Submission) {
         let own: BTreeSet<u64> =

@@ -53,7 +53,7 @@ pub(super) struct Handed {
 }
 
 impl Handed {
-    pub fn of(
+    pub(crate) fn of(
         workspace: &Workspace,
         course: &Course,
         starter: &Starter,
@@ -104,7 +104,7 @@ impl Handed {
 
     /// Removes the fingerprints of handed code from a work. Returns the last checkpoint of the whole
     /// work, if any, and the later ones of single crates.
-    pub fn leave_out(&self, work: &mut Work, is_on_track: bool) -> Vec<Taken<'_>> {
+    pub(crate) fn leave_out(&self, work: &mut Work, is_on_track: bool) -> Vec<Taken<'_>> {
         let mut handed = if is_on_track { self.raft.clone() } else { BTreeSet::new() };
         let theirs: LazyCell<BTreeSet<u64>, _> =
             LazyCell::new(|| work.sources.iter().flat_map(|s| runs(&s.tokens)).collect());
@@ -137,7 +137,7 @@ impl Handed {
 
 impl Taken<'_> {
     /// Returns a student's name as the reports list it.
-    pub fn describe(&self, student: &str) -> String {
+    pub(crate) fn describe(&self, student: &str) -> String {
         if self.folders.is_empty() {
             return student.into();
         }

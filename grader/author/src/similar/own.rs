@@ -61,12 +61,12 @@ pub(super) struct Word {
 pub(super) type At = (usize, usize);
 
 impl OwnCode {
-    pub fn of(work: &Work) -> Self {
+    pub(crate) fn of(work: &Work) -> Self {
         Self::without(work, &BTreeSet::new())
     }
 
     /// Works like [`OwnCode::of`], but takes the fingerprints with these hashes for given.
-    pub fn without(work: &Work, given: &BTreeSet<u64>) -> Self {
+    pub(crate) fn without(work: &Work, given: &BTreeSet<u64>) -> Self {
         let mut own = OwnCode::default();
         let mut lengths = BTreeMap::<u64, usize>::new();
         for (file, source) in work.sources.iter().enumerate() {
@@ -91,7 +91,7 @@ impl OwnCode {
     }
 
     /// Returns the places of a fingerprint's middle.
-    pub fn places(&self, hash: u64) -> impl Iterator<Item = At> {
+    pub(crate) fn places(&self, hash: u64) -> impl Iterator<Item = At> {
         let first = self.places.partition_point(|(other, _)| *other < hash);
         self.places[first..].iter().take_while(move |(other, _)| *other == hash).map(|(_, at)| *at)
     }

@@ -163,7 +163,7 @@ struct Place {
 ///
 /// # Errors
 /// The file cannot be written.
-pub fn json(found: &Similar, file: &Path) -> Result<()> {
+pub(crate) fn json(found: &Similar, file: &Path) -> Result<()> {
     let works = &found.corpus.works;
     let row = |pair: &Pair| Row {
         who: &works[pair.left].name,

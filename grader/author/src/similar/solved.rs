@@ -26,12 +26,12 @@ pub(super) struct Solutions<'a> {
 }
 
 impl<'a> Solutions<'a> {
-    pub fn new(reference: &'a Files, starter: &'a Starter) -> Self {
+    pub(crate) fn new(reference: &'a Files, starter: &'a Starter) -> Self {
         Solutions { reference, starter, known: Mutex::default() }
     }
 
     /// Returns the hashes of the token sequences that a starter gains if these holes are solved.
-    pub fn runs(&self, holes: &BTreeSet<String>) -> BTreeSet<u64> {
+    pub(crate) fn runs(&self, holes: &BTreeSet<String>) -> BTreeSet<u64> {
         let mut runs = BTreeSet::new();
         if holes.is_empty() {
             return runs;

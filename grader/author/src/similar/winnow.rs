@@ -27,7 +27,7 @@ pub struct Print {
 }
 
 /// Returns the hashes of all sequences of [`RUN`] tokens, in order.
-pub fn runs(tokens: &[Token]) -> Vec<u64> {
+pub(crate) fn runs(tokens: &[Token]) -> Vec<u64> {
     // This is what `str::hash` writes for each token. One call for a whole sequence gives the same
     // hash, several times faster.
     let mut bytes = Vec::new();

@@ -114,7 +114,7 @@ impl Asked {
 ///
 /// # Errors
 /// The folder is not a submission, or contains no written hole.
-pub fn viva(
+pub(crate) fn viva(
     workspace: &Workspace,
     course: &Course,
     folder: &Path,

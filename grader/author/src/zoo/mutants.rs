@@ -175,7 +175,7 @@ fn survivors<'a>(findings: &'a [Finding], bugs: &'a [&'a Bug]) -> impl Iterator<
 ///
 /// # Errors
 /// The file with the reasons cannot be read.
-pub fn page(
+pub(crate) fn page(
     workspace: &Workspace,
     findings: &[Finding],
     bugs: &[&Bug],

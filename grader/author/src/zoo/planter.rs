@@ -26,7 +26,7 @@ pub(super) struct Planter<'a> {
 }
 
 impl<'a> Planter<'a> {
-    pub fn new(
+    pub(crate) fn new(
         workspace: &Workspace,
         course: &Course,
         options: &Options,
@@ -46,7 +46,7 @@ impl<'a> Planter<'a> {
     }
 
     /// Writes these files into the copy and restores the files that were changed before.
-    pub fn plant(&mut self, changed: &Files) -> Result<()> {
+    pub(crate) fn plant(&mut self, changed: &Files) -> Result<()> {
         let mut write = changed.clone();
         for path in std::mem::take(&mut self.planted) {
             if let (false, Some(old)) = (write.contains_key(&path), self.files.get(&path)) {
@@ -58,7 +58,7 @@ impl<'a> Planter<'a> {
     }
 
     /// Returns the programs of a stage, or else the compiler's error.
-    pub fn build(
+    pub(crate) fn build(
         &self,
         stage: &Stage,
         what: &str,
@@ -71,7 +71,7 @@ impl<'a> Planter<'a> {
     }
 
     /// Runs these tests on their public seeds, until one fails.
-    pub fn run(&self, tests: &[&Test], programs: &Programs, what: &str) -> Vec<Outcome> {
+    pub(crate) fn run(&self, tests: &[&Test], programs: &Programs, what: &str) -> Vec<Outcome> {
         self.progress.phase(what, tests.len());
         let job = |test: &&Test| Job { brief: true, ..programs.job(&test.name, seeds(test, None)) };
         let jobs: Vec<Job> = tests.iter().map(job).collect();

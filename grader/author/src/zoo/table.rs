@@ -12,7 +12,7 @@ use super::right::Trial;
 use super::{Bug, Finding, HuntResult};
 
 /// Lists the bugs.
-pub fn list(bugs: &[&Bug], paint: Paint) -> String {
+pub(crate) fn list(bugs: &[&Bug], paint: Paint) -> String {
     let width = bugs.iter().map(|bug| bug.id.len()).max().unwrap_or(0);
     let mut text = String::new();
     for bug in bugs {
@@ -25,7 +25,7 @@ pub fn list(bugs: &[&Bug], paint: Paint) -> String {
 }
 
 /// Renders the table of results, followed by the problems.
-pub fn render(findings: &[Finding], bugs: &[&Bug], paint: Paint) -> String {
+pub(crate) fn render(findings: &[Finding], bugs: &[&Bug], paint: Paint) -> String {
     let widest = |of: &dyn Fn(&Finding) -> usize| findings.iter().map(of).max().unwrap_or(0).max(5);
     let (id, stage) = (widest(&|f| f.bug.len()), widest(&|f| f.stage.len()));
     let head = format!("{:<id$}  {:<stage$}  {:>7}  {}", "bug", "stage", "time", "caught by");
@@ -86,7 +86,7 @@ fn trouble(finding: &Finding, bugs: &[&Bug]) -> String {
 }
 
 /// Renders the page for the book: each bug with the test that caught it.
-pub fn matrix(findings: &[Finding], bugs: &[&Bug], version: &str) -> String {
+pub(crate) fn matrix(findings: &[Finding], bugs: &[&Bug], version: &str) -> String {
     let caught = findings.iter().filter(|f| matches!(f.result, HuntResult::Caught { .. })).count();
     let mut text = format!(
         "# Bugs caught by the test suites\n\nEach row is a bug that was planted in the reference of course {version}, with the first test that failed, on the\npublic seeds. The time includes the rebuild and the tests up to the failure. {caught} of {} are caught. This page was made by\n`cargo grade zoo --matrix`; see [the bug zoo](extending.md#the-zoo).\n\n| bug | the mistake | caught by | seed | time |\n|---|---|---|---|---|\n",

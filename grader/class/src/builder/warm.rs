@@ -36,7 +36,7 @@ impl Workshop {
     ///
     /// # Errors
     /// The course's own sources do not build in the sandbox.
-    pub fn warm(&self, packages: &[&str], progress: &Progress) -> Result<()> {
+    pub(crate) fn warm(&self, packages: &[&str], progress: &Progress) -> Result<()> {
         let code = self.hash_without(
             &[&[grader::model::workspace::COURSE][..], &grader::model::tree::TOOLS].concat(),
         );
@@ -133,7 +133,7 @@ impl Workshop {
     /// # Errors
     /// A folder cannot be created, or cargo cannot be started. Packages that do not compile are
     /// missing from the result.
-    pub fn build(
+    pub(crate) fn build(
         &self,
         base: Base,
         sources: &Sources,

@@ -29,7 +29,7 @@ pub(super) struct Viva {
 }
 
 impl Viva {
-    pub fn run(self, plain: bool) -> Result<ExitCode> {
+    pub(crate) fn run(self, plain: bool) -> Result<ExitCode> {
         let (tracks, mut plan) = self.how.plan(&here()?, self.submission, PathBuf::new())?;
         // There is no report, so the self-test tries to write into the scratch folder instead.
         plan.out = plan.place.clone();

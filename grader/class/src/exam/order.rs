@@ -46,7 +46,7 @@ struct Input<'a> {
 
 impl Order<'_> {
     /// Runs `grader/play` in the clone at `here`. Returns `None` if it has printed an error.
-    pub fn draw(&self, here: &Path) -> Result<Option<Pages>> {
+    pub(crate) fn draw(&self, here: &Path) -> Result<Option<Pages>> {
         // The keys must not be readable by other users of this machine.
         let private = tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir();
         let private = private.context("cannot create a temporary folder")?;

@@ -134,7 +134,7 @@ struct Data {
 
 impl Record {
     /// Describes an exam whose sheets were just drawn.
-    pub fn new(release: String, options: Options, versions: u8, sheets: &[Paper]) -> Self {
+    pub(crate) fn new(release: String, options: Options, versions: u8, sheets: &[Paper]) -> Self {
         Record {
             release,
             options,
@@ -146,7 +146,7 @@ impl Record {
     }
 
     /// Reads the record of a folder. Returns `None` if the folder has made no sheets yet.
-    pub fn read(folder: &Path) -> Result<Option<Self>> {
+    pub(crate) fn read(folder: &Path) -> Result<Option<Self>> {
         let path = folder.join(RECORD);
         if path.exists() {
             let failed = || format!("{} cannot be read; restore it", path.display());
@@ -184,13 +184,13 @@ impl Record {
         }
     }
 
-    pub fn write(&self, folder: &Path) -> Result<()> {
+    pub(crate) fn write(&self, folder: &Path) -> Result<()> {
         record::write(&folder.join(RECORD), record::json(self))
     }
 }
 
 impl Paper {
-    pub fn titles(&self) -> Vec<String> {
+    pub(crate) fn titles(&self) -> Vec<String> {
         self.questions.iter().map(|question| question.title.clone()).collect()
     }
 
@@ -221,7 +221,7 @@ impl Question {
 
 impl Page {
     /// Reads a page. Returns `None` if the file does not exist.
-    pub fn read(path: &Path) -> Result<Option<Self>> {
+    pub(crate) fn read(path: &Path) -> Result<Option<Self>> {
         if path.symlink_metadata().is_err() {
             return Ok(None);
         }
@@ -248,7 +248,7 @@ impl Page {
         })
     }
 
-    pub fn papers(&self) -> &[Paper] {
+    pub(crate) fn papers(&self) -> &[Paper] {
         &self.data.papers
     }
 
@@ -258,11 +258,11 @@ impl Page {
     }
 
     /// Adds papers at the end.
-    pub fn append(&mut self, papers: Vec<Paper>) {
+    pub(crate) fn append(&mut self, papers: Vec<Paper>) {
         self.data.papers.extend(papers);
     }
 
-    pub fn write(&self, path: &Path) -> Result<()> {
+    pub(crate) fn write(&self, path: &Path) -> Result<()> {
         // No text in the data may close its element.
         let data = serde_json::to_string(&self.data)?.replace('<', "\\u003c");
         record::write(path, [self.before.as_str(), &data, &self.after].concat())

@@ -28,7 +28,7 @@ pub(super) struct Changes {
 
 impl Changes {
     /// Notes the differences. Returns the `old` papers of the students who have no `new` one.
-    pub fn compare(&mut self, old: &[Paper], new: &[Paper]) -> Vec<Paper> {
+    pub(crate) fn compare(&mut self, old: &[Paper], new: &[Paper]) -> Vec<Paper> {
         // Two students may have one name, so a label that both runs have is nobody else's.
         let is_known = |paper: &Paper| old.iter().any(|known| known.student == paper.student);
         let new_labels: Vec<&Paper> = new.iter().filter(|paper| !is_known(paper)).collect();
@@ -62,7 +62,7 @@ impl Changes {
 
     /// Returns a line for each difference between two runs, and the way out. Returns `None` if
     /// the earlier sheets stay valid, and the new ones have the same kinds of questions.
-    pub fn explain(&self, first: &Record, now: &Record) -> Option<String> {
+    pub(crate) fn explain(&self, first: &Record, now: &Record) -> Option<String> {
         let mut lines = Vec::new();
         if !self.ids.is_empty() {
             lines.push(format!(

@@ -30,7 +30,7 @@ pub(super) struct Secret {
 
 impl Secret {
     /// Reads the secret of a folder. The first call makes the folder and the secret.
-    pub fn open(folder: &Path) -> Result<Self> {
+    pub(crate) fn open(folder: &Path) -> Result<Self> {
         let path = folder.join(FILE);
         if !is_taken(&path) {
             create(folder, &path)?;
@@ -76,7 +76,7 @@ impl Secret {
     }
 
     /// Returns the seed of what all sheets have in common.
-    pub fn exam_seed(&self) -> Result<u64> {
+    pub(crate) fn exam_seed(&self) -> Result<u64> {
         // A student's key is in lower case, so it is never this one.
         self.seed("All sheets")
     }

@@ -34,7 +34,7 @@ pub(super) struct Lateness {
 
 impl Lateness {
     /// Returns the started days beyond grace and extension, if anything is known about them.
-    pub fn charged(&self, student: &Student) -> Option<f64> {
+    pub(crate) fn charged(&self, student: &Student) -> Option<f64> {
         self.days.map(|days| started(days - student.extension.unwrap_or(0.0)))
     }
 }

@@ -47,16 +47,16 @@ pub(super) struct History {
 
 impl History {
     /// Returns true if no report has shown the student yet.
-    pub fn is_new(&self) -> bool {
+    pub(crate) fn is_new(&self) -> bool {
         self.seen.is_none()
     }
 
-    pub fn seen(&self) -> Option<&Situation> {
+    pub(crate) fn seen(&self) -> Option<&Situation> {
         self.seen.as_ref()
     }
 
     /// Begins with the last report of an earlier release, for which all decisions count as made.
-    pub fn adopt(&mut self, row: &Row<'_>, seen: Situation) {
+    pub(crate) fn adopt(&mut self, row: &Row<'_>, seen: Situation) {
         // If a row has replaced the mark, it is among `marks`. Otherwise, staff entered it later.
         let mark = seen.mark.clone().filter(|_| row.is_kept());
         self.overrides = row.overrides();
@@ -82,7 +82,7 @@ impl History {
 
     /// Moves on to the report that shows `now`. Returns a reason for a review for each decision
     /// that no longer fits. Each reason says what has changed, and how to end the review.
-    pub fn check(&mut self, row: &Row<'_>, now: Situation, cell: Cell) -> Vec<String> {
+    pub(crate) fn check(&mut self, row: &Row<'_>, now: Situation, cell: Cell) -> Vec<String> {
         let is_accepted_anew = row.has_word(Word::Accept) && row.overrides() != self.overrides;
         self.follow(row, &now, is_accepted_anew);
         let lower_score = self.follow_scores(row, &now);
@@ -202,7 +202,7 @@ impl History {
     }
 
     /// Remembers that `points` were written over a mark, or into an empty cell.
-    pub fn add(&mut self, points: f64, mark: Option<&str>) {
+    pub(crate) fn add(&mut self, points: f64, mark: Option<&str>) {
         self.marks.extend(mark.map(plain).into_iter().chain([format!("{points:.2}")]));
     }
 }

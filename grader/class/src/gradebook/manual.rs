@@ -65,12 +65,12 @@ pub(super) struct Manual {
 
 impl Manual {
     /// Returns all cells that identify the student.
-    pub fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         [std::slice::from_ref(&self.student), &self.keys].concat().join(", ")
     }
 
     /// Returns the points and the reason, such as `` `7.5 of 10,Appeal` ``.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let points = match (self.word, self.out_of) {
             _ if self.is_blank => String::new(),
             (Some(Word::Keep), _) => "keep".to_owned(),
@@ -216,13 +216,13 @@ pub(super) struct Directory<'a, 'r> {
 }
 
 impl<'a, 'r> Directory<'a, 'r> {
-    pub fn new(entries: &'a [Entry], roster: Option<&'r Roster>) -> Self {
+    pub(crate) fn new(entries: &'a [Entry], roster: Option<&'r Roster>) -> Self {
         let by_row = entries.iter().filter_map(|entry| Some((entry.row?, entry))).collect();
         Directory { entries, roster, by_row }
     }
 
     /// Returns everybody with this id in the reports, this file, or this key, name or group.
-    pub fn fits(&self, text: &str) -> Vec<Team<'a>> {
+    pub(crate) fn fits(&self, text: &str) -> Vec<Team<'a>> {
         let owners = self.roster.map(|roster| roster.fits(text)).unwrap_or_default();
         let with = |field: fn(&Entry) -> &str| -> Team<'a> {
             self.entries.iter().filter(|entry| !text.is_empty() && field(entry) == text).collect()
@@ -240,7 +240,7 @@ impl<'a, 'r> Directory<'a, 'r> {
     }
 
     /// Returns the entry of the student who had this id in the reports, before a change of name.
-    pub fn renamed(&self, id: &str) -> Option<&'a Entry> {
+    pub(crate) fn renamed(&self, id: &str) -> Option<&'a Entry> {
         self.by_row.get(&self.roster?.renamed(id)?).copied()
     }
 
@@ -255,12 +255,12 @@ impl<'a, 'r> Directory<'a, 'r> {
     }
 
     /// Returns the entries that a row of a table is meant for.
-    pub fn of(&self, row: &Manual) -> Result<Team<'a>> {
+    pub(crate) fn of(&self, row: &Manual) -> Result<Team<'a>> {
         self.only(&row.name(), self.candidates(row))
     }
 
     /// Returns all students and groups that a row of a table could be meant for.
-    pub fn candidates(&self, row: &Manual) -> Vec<Team<'a>> {
+    pub(crate) fn candidates(&self, row: &Manual) -> Vec<Team<'a>> {
         let mut fitting = vec![match self.roster {
             Some(roster) if row.is_name => self.teams(&roster.named(&row.student)),
             _ => self.fits(&row.student),
@@ -270,7 +270,7 @@ impl<'a, 'r> Directory<'a, 'r> {
     }
 
     /// Returns the only candidate. The error names all of them.
-    pub fn only(&self, name: &str, mut candidates: Vec<Team<'a>>) -> Result<Team<'a>> {
+    pub(crate) fn only(&self, name: &str, mut candidates: Vec<Team<'a>>) -> Result<Team<'a>> {
         let ids =
             |team: &Team<'a>| Vec::from_iter(team.iter().map(|e| e.id.as_str())).join(" with ");
         match candidates.len() {

@@ -202,7 +202,7 @@ impl Rules {
 
 impl Gradebook {
     /// Reads the decisions that are saved in a report folder, if there are any.
-    pub fn load(out: &Path) -> Result<Self> {
+    pub(crate) fn load(out: &Path) -> Result<Self> {
         let path = out.join(FILE);
         if !path.exists() {
             return Ok(Gradebook::default());
@@ -238,12 +238,12 @@ impl Gradebook {
     }
 
     /// Returns the name of the written roster in the report folder, if there is a roster.
-    pub fn roster_file(&self) -> Option<&'static str> {
+    pub(crate) fn roster_file(&self) -> Option<&'static str> {
         Some(self.roster().ok()??.file_name())
     }
 
     /// Saves the decisions in a report folder.
-    pub fn save(&self, out: &Path) -> Result<()> {
+    pub(crate) fn save(&self, out: &Path) -> Result<()> {
         make_report(out)?;
         let folder =
             out.canonicalize().with_context(|| format!("{} cannot be written", out.display()))?;
@@ -260,7 +260,7 @@ impl Gradebook {
     }
 
     /// Applies the options, and lists the folder of submissions. Returns the ignored entries.
-    pub fn update(&mut self, folder: &Path, options: &Options) -> Result<Vec<String>> {
+    pub(crate) fn update(&mut self, folder: &Path, options: &Options) -> Result<Vec<String>> {
         let earlier = self.clone();
         self.rules.update(options)?;
         self.note_origins(options);
@@ -299,7 +299,12 @@ impl Gradebook {
     }
 
     /// Checks that this run is about the same assignment as the `earlier` one in the folder `out`.
-    pub fn continues(&self, earlier: &Gradebook, out: &Path, stages: &[&Stage]) -> Result<()> {
+    pub(crate) fn continues(
+        &self,
+        earlier: &Gradebook,
+        out: &Path,
+        stages: &[&Stage],
+    ) -> Result<()> {
         let stages: Vec<String> = stages.iter().map(|stage| stage.id.clone()).collect();
         let known = regrade::published_stages(out);
         // Without saved decisions, more or fewer stages cannot put points in the wrong place.
@@ -342,12 +347,12 @@ impl Gradebook {
     }
 
     /// Returns true if an entry has this id.
-    pub fn lists(&self, id: &str) -> bool {
+    pub(crate) fn lists(&self, id: &str) -> bool {
         self.entries.iter().any(|entry| entry.id == id)
     }
 
     /// Returns the ids of the entries without a score.
-    pub fn absent(&self, scores: &[Score]) -> Vec<&str> {
+    pub(crate) fn absent(&self, scores: &[Score]) -> Vec<&str> {
         let ids = self.entries.iter().map(|entry| entry.id.as_str());
         ids.filter(|id| scores.iter().all(|score| score.id != *id)).collect()
     }
@@ -357,7 +362,7 @@ impl Gradebook {
     }
 
     /// Finds an entry by its id, its file name, or a name or key in the roster.
-    pub fn find(&self, name: &str) -> Result<&Entry> {
+    pub(crate) fn find(&self, name: &str) -> Result<&Entry> {
         if let Some(entry) = self.entries.iter().find(|entry| entry.id == name) {
             return Ok(entry);
         }
@@ -372,7 +377,7 @@ impl Gradebook {
 
     /// Returns the ids of the students who share a submission. A common group is not enough,
     /// because the column may list lab sections.
-    pub fn partners(&self) -> Result<Vec<Vec<String>>> {
+    pub(crate) fn partners(&self) -> Result<Vec<Vec<String>>> {
         if self.roster()?.is_none() {
             return Ok(Vec::new());
         }

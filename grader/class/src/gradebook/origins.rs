@@ -49,7 +49,7 @@ impl InputFile {
     }
 
     /// Makes the path relative to `folder`, which is a real path.
-    pub fn leave(&mut self, folder: &Path) {
+    pub(crate) fn leave(&mut self, folder: &Path) {
         for (steps, ancestor) in folder.ancestors().enumerate() {
             if let Ok(rest) = self.path.strip_prefix(ancestor) {
                 // JSON has no place for other bytes than UTF-8.
@@ -60,7 +60,7 @@ impl InputFile {
     }
 
     /// Undoes [`InputFile::leave`].
-    pub fn enter(&mut self, folder: &Path) {
+    pub(crate) fn enter(&mut self, folder: &Path) {
         let mut path = folder.to_owned();
         for part in self.path.components() {
             match part {

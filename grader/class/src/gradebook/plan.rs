@@ -73,7 +73,7 @@ pub(crate) struct Plan<'a> {
 
 impl Gradebook {
     /// Makes the plan for stages that are `worth` these points.
-    pub fn plan(&self, worth: u32) -> Result<Plan<'_>> {
+    pub(crate) fn plan(&self, worth: u32) -> Result<Plan<'_>> {
         let (roster, mut stops) = (self.roster()?, Vec::new());
         let target = roster.as_ref().map(|roster| roster.target(self.rules.column.as_deref()));
         let target = target.and_then(|found| found.map_err(|e| stops.push(e.to_string())).ok());
@@ -90,7 +90,7 @@ impl Gradebook {
 
 impl<'a> Plan<'a> {
     /// Checks that the reports can be written, before hours are spent on grading.
-    pub fn check(&self) -> Result<()> {
+    pub(crate) fn check(&self) -> Result<()> {
         if !self.stops.is_empty() {
             let stops: Vec<String> = self.stops.iter().map(|stop| printable(stop)).collect();
             bail!("{}", stops.join("\nerror: "));
@@ -99,7 +99,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Returns true if a person must decide something, whatever the tests will show.
-    pub fn needs_a_person(&self) -> bool {
+    pub(crate) fn needs_a_person(&self) -> bool {
         self.has_strays()
             || self.rows.values().any(|row| !row.doubts.is_empty() || row.is_missing())
     }
@@ -285,13 +285,13 @@ impl<'a> Plan<'a> {
 
 impl Row<'_> {
     /// Returns true if the student has neither files, nor a score by hand, nor a cell that stays.
-    pub fn is_missing(&self) -> bool {
+    pub(crate) fn is_missing(&self) -> bool {
         self.entry.upload.is_empty() && self.set.is_none() && !self.is_kept()
     }
 
     /// Returns the points and reasons of the student's rows for `--override`. They leave out the
     /// file and the student's name, because a change of those is not a new decision.
-    pub fn overrides(&self) -> Vec<String> {
+    pub(crate) fn overrides(&self) -> Vec<String> {
         let word = self.decision.filter(|row| row.word.is_some());
         self.set.map(|(row, _)| row).into_iter().chain(word).map(Manual::text).collect()
     }
@@ -306,7 +306,7 @@ impl Row<'_> {
     }
 
     /// Returns true if a person has decided that the cell stays as it is.
-    pub fn is_kept(&self) -> bool {
+    pub(crate) fn is_kept(&self) -> bool {
         self.is_excused && self.set.is_none() || self.has_word(Word::Keep)
     }
 }

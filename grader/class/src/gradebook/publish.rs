@@ -71,7 +71,7 @@ impl Plan<'_> {
     }
 
     /// Applies late days and points by hand to a record.
-    pub fn apply(&self, record: &Score) -> Final {
+    pub(crate) fn apply(&self, record: &Score) -> Final {
         let (mut score, mut adjustments) = (record.clone(), Vec::new());
         let mut private: Vec<String> =
             score.flags.extract_if(.., |f| f == regrade::STALE).collect();
@@ -255,7 +255,12 @@ impl Plan<'_> {
     }
 
     /// Writes all reports for these records. Returns the final scores.
-    pub fn publish(&self, out: &Path, records: &[Score], say: &dyn Fn(&str)) -> Result<Vec<Score>> {
+    pub(crate) fn publish(
+        &self,
+        out: &Path,
+        records: &[Score],
+        say: &dyn Fn(&str),
+    ) -> Result<Vec<Score>> {
         let finals: Vec<Final> = records.iter().map(|record| self.apply(record)).collect();
         let scores: Vec<Score> = finals.iter().map(|result| result.score.clone()).collect();
         let public: Vec<Score> = finals.iter().map(|result| self.page_of(result)).collect();

@@ -33,12 +33,12 @@ pub(super) struct Upload {
 
 impl Upload {
     /// Returns the student's present upload, if it is graded and the roster describes it.
-    pub fn of(row: &Row<'_>, now: &Situation) -> Option<Self> {
+    pub(crate) fn of(row: &Row<'_>, now: &Situation) -> Option<Self> {
         let words = row.reported.clone().filter(|_| now.number.is_some())?;
         Some(Upload { work: now.work.clone(), words, late_days: row.late_days.unwrap_or(0.0) })
     }
 
-    pub fn is_same(&self, other: &Upload) -> bool {
+    pub(crate) fn is_same(&self, other: &Upload) -> bool {
         self.words == other.words && self.has_work_of(other)
     }
 
@@ -48,7 +48,7 @@ impl Upload {
 
     /// Returns the reason for a review if an `earlier` upload shows that the late days may be those
     /// of other work.
-    pub fn doubt(&self, earlier: &Upload) -> Option<String> {
+    pub(crate) fn doubt(&self, earlier: &Upload) -> Option<String> {
         let sign = if self.has_work_of(earlier) {
             (earlier.late_days < self.late_days).then_some("this work had arrived earlier")?
         } else {

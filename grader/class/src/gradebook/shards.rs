@@ -13,7 +13,7 @@ use crate::seeds;
 
 impl Gradebook {
     /// Returns a number whose remainder is the shard of this entry, counted from 0.
-    pub fn turn(&self, id: &str) -> u64 {
+    pub(crate) fn turn(&self, id: &str) -> u64 {
         self.turns.get(id).copied().unwrap_or_else(|| seeds::draw(id.as_bytes(), 1)[0])
     }
 
@@ -41,7 +41,7 @@ impl Gradebook {
     }
 
     /// Adds the entries of another shard. Returns false if that shard has other decisions.
-    pub fn absorb(&mut self, other: Gradebook) -> bool {
+    pub(crate) fn absorb(&mut self, other: Gradebook) -> bool {
         self.table_names.extend(other.table_names);
         self.departed.extend(other.departed);
         self.unlisted.extend(other.unlisted);

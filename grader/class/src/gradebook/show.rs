@@ -15,7 +15,7 @@ const WIDEST: usize = 80;
 
 impl Plan<'_> {
     /// Describes the rules of the run, and everything that is unusual about a student.
-    pub fn summary(&self, stages: &[&Stage], ignored: &[String]) -> String {
+    pub(crate) fn summary(&self, stages: &[&Stage], ignored: &[String]) -> String {
         let rows = || self.rows.values();
         let ids = |fits: fn(&Row<'_>) -> bool| -> Vec<&str> {
             rows().filter(|row| fits(row)).map(|row| row.entry.id.as_str()).collect()
@@ -95,7 +95,7 @@ impl Plan<'_> {
     }
 
     /// Lists each student with the file that counts, and then each doubt.
-    pub fn table(&self) -> String {
+    pub(crate) fn table(&self) -> String {
         let mut table =
             vec![["student", "file", "group", "attempt", "late", "by hand"].map(Into::into)];
         table.extend(self.rows.values().map(|row| self.cells(row).map(|cell| printable(&cell))));

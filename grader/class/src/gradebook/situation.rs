@@ -42,7 +42,7 @@ pub(super) struct Work {
 }
 
 impl Work {
-    pub fn is_same(&self, other: &Work) -> bool {
+    pub(crate) fn is_same(&self, other: &Work) -> bool {
         self.sources == other.sources && (self.sources.is_some() || self.may_be(other))
     }
 
@@ -59,7 +59,7 @@ impl Work {
 
     /// Returns true if the `next` report has this work under another hash. That happens when
     /// the work is graded for the first time, or with another version of the course.
-    pub fn becomes(&self, next: &Work) -> bool {
+    pub(crate) fn becomes(&self, next: &Work) -> bool {
         self.may_be(next) && (self.sources.is_none() || self.version != next.version)
     }
 }

@@ -93,7 +93,7 @@ pub fn rules(scores: &[Score]) -> Result<Vec<u8>> {
 ///
 /// # Errors
 /// Writing to memory does not fail in practice.
-pub fn times(times: &[Times]) -> Result<Vec<u8>> {
+pub(crate) fn times(times: &[Times]) -> Result<Vec<u8>> {
     let mut table = csv::Writer::from_writer(Vec::new());
     table.write_record(["student", "total", "build", "tests"])?;
     for time in times {
@@ -105,7 +105,7 @@ pub fn times(times: &[Times]) -> Result<Vec<u8>> {
 }
 
 /// Renders a student's stages for the terminal, such as "3B: 95% on our base, 40% on their own".
-pub fn terminal(score: &Score) -> String {
+pub(crate) fn terminal(score: &Score) -> String {
     let (word, why) = result(&score.result);
     let mut text = String::new();
     if score.result != GradingResult::Graded {

@@ -98,7 +98,7 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    pub fn of(sheet: &Sheet) -> Self {
+    pub(crate) fn of(sheet: &Sheet) -> Self {
         let names = [NAME, FIRST_NAME, LAST_NAME].map(|titles| sheet.column(titles));
         Identity { keys: sheet.columns(KEYS), names }
     }
@@ -108,7 +108,7 @@ impl Identity {
     }
 
     /// Returns the name in a row, or an empty string.
-    pub fn name(&self, cells: &[String]) -> String {
+    pub(crate) fn name(&self, cells: &[String]) -> String {
         let name = match self.parts(cells) {
             [name, "", _] if !name.is_empty() => name.to_owned(),
             [name, first, ""] => format!("{first} {name}"),
@@ -118,12 +118,12 @@ impl Identity {
     }
 
     /// Returns true if the name in a row comes from the columns for first and last names.
-    pub fn is_joined(&self, cells: &[String]) -> bool {
+    pub(crate) fn is_joined(&self, cells: &[String]) -> bool {
         matches!(self.parts(cells), ["", first, last] if !first.is_empty() || !last.is_empty())
     }
 
     /// Returns the user names, ids and email addresses in a row.
-    pub fn keys<'a>(&self, cells: &'a [String]) -> Vec<&'a str> {
+    pub(crate) fn keys<'a>(&self, cells: &'a [String]) -> Vec<&'a str> {
         // Brightspace writes a `#` before each key.
         let keys = self.keys.iter().map(|at| cells[*at].trim().trim_start_matches('#'));
         keys.filter(|key| !key.is_empty()).collect()
@@ -227,14 +227,14 @@ pub(crate) struct Assignment {
 
 impl Assignment {
     /// Reads the title of its column.
-    pub fn of(title: &str, platform: Option<Platform>) -> Option<Self> {
+    pub(crate) fn of(title: &str, platform: Option<Platform>) -> Option<Self> {
         let has_id = matches!(platform, Some(Platform::Canvas | Platform::Blackboard));
         let end = title.trim().trim_end_matches([')', '）']).rsplit(['(', '（', '|']).next();
         let id = end.filter(|id| has_id && id.parse::<u64>().is_ok()).map(str::to_owned);
         Some(Assignment { name: assignment(title)?.to_owned(), id })
     }
 
-    pub fn is_same(&self, other: &Assignment) -> bool {
+    pub(crate) fn is_same(&self, other: &Assignment) -> bool {
         self.name == other.name || self.id.is_some() && self.id == other.id
     }
 }

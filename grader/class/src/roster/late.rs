@@ -23,7 +23,7 @@ pub(crate) struct Due {
 
 impl Due {
     /// Parses `2026-10-05 23:59 Europe/Berlin`. The zone may also be `UTC` or `+02:00`.
-    pub fn parse(text: &str) -> Result<Self> {
+    pub(crate) fn parse(text: &str) -> Result<Self> {
         let parse = || {
             let (time, zone) = text.trim().rsplit_once(' ')?;
             // A date alone could mean the start or the end of its day.
@@ -39,7 +39,7 @@ impl Due {
     }
 
     /// Returns a time in UTC, for comparisons that need no deadline.
-    pub fn epoch() -> Self {
+    pub(crate) fn epoch() -> Self {
         Due { at: DateTime::constant(1970, 1, 1, 0, 0, 0, 0), zone: TimeZone::UTC }
     }
 

@@ -58,7 +58,7 @@ pub(super) struct Matcher<'a> {
 }
 
 impl<'a> Matcher<'a> {
-    pub fn new(roster: &'a Roster, names: &[&'a str], submitters: &'a Submitters) -> Self {
+    pub(crate) fn new(roster: &'a Roster, names: &[&'a str], submitters: &'a Submitters) -> Self {
         let download = Download::of(Some(roster), names.iter().copied());
         let uploads = names.iter().filter_map(|name| download.read(name));
         let attempts = uploads.filter(|upload| upload.platform == Some(Platform::Blackboard));
@@ -69,7 +69,7 @@ impl<'a> Matcher<'a> {
     }
 
     /// Returns the only owner of a file, or else all candidates. There may be none.
-    pub fn owner(&self, name: &'a str) -> Result<Reading<'a>, Vec<Owner>> {
+    pub(crate) fn owner(&self, name: &'a str) -> Result<Reading<'a>, Vec<Owner>> {
         let (mut readings, mut doubtful) = (Vec::new(), Vec::new());
         let mut pairs = Vec::new();
         if let Some(upload) = self.download.read(name) {

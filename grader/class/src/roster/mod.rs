@@ -69,7 +69,7 @@ pub(crate) struct Student {
 
 impl Student {
     /// Returns the first key, or else the name.
-    pub fn key(&self) -> &str {
+    pub(crate) fn key(&self) -> &str {
         let rest = self.label.strip_prefix(&self.name).unwrap_or_default();
         rest.strip_prefix(" (").and_then(|key| key.strip_suffix(')')).unwrap_or(&self.label)
     }
@@ -137,7 +137,7 @@ pub(crate) struct Roster {
 
 impl Roster {
     /// Finds the students in a table.
-    pub fn new(sheet: Sheet) -> Result<Self> {
+    pub(crate) fn new(sheet: Sheet) -> Result<Self> {
         let platform = columns::platform(&sheet);
         let mut roster = Roster {
             sheet: sheet.clone(),
@@ -256,7 +256,7 @@ impl Roster {
     }
 
     /// Returns the students with this name.
-    pub fn named(&self, text: &str) -> Vec<Owner> {
+    pub(crate) fn named(&self, text: &str) -> Vec<Owner> {
         self.names.rows(&fold(text)).map(Owner::student).collect()
     }
 
@@ -265,7 +265,7 @@ impl Roster {
     /// The key is not enough, because a list may be numbered anew, and Moodle's numbers differ
     /// between assignments. So a word of the name must agree, and no other student may have
     /// that name.
-    pub fn renamed(&self, label: &str) -> Option<usize> {
+    pub(crate) fn renamed(&self, label: &str) -> Option<usize> {
         let (name, key) = split_label(label)?;
         let [row] = self.keys.rows(&key.to_lowercase()).collect::<Vec<_>>()[..] else {
             return None;
@@ -296,14 +296,14 @@ impl Roster {
     }
 
     /// Returns all students and groups that a text could name.
-    pub fn fits(&self, text: &str) -> Vec<Owner> {
+    pub(crate) fn fits(&self, text: &str) -> Vec<Owner> {
         let key = text.trim().to_lowercase();
         let keyed = self.keys.rows(key.trim_start_matches('#')).map(Owner::student);
         distinct(keyed.chain(self.named(text)).chain(self.groups(text)))
     }
 
     /// Returns `Zoë Müller (zoe)` or `the group Team A`.
-    pub fn describe(&self, owner: &Owner) -> String {
+    pub(crate) fn describe(&self, owner: &Owner) -> String {
         let labels = owner.rows.iter().map(|row| self.students[row].label.as_str());
         match owner.group.as_str() {
             "" => labels.collect::<Vec<_>>().join(" with "),

@@ -42,14 +42,14 @@ pub(crate) struct Sheet {
 impl Sheet {
     /// Reads a table. The header is the row with the most `known` titles, which are [`fold`]ed. A
     /// single column may lack a header; it then gets the title `student`.
-    pub fn read(path: &Path, known: &[&str]) -> Result<Self> {
+    pub(crate) fn read(path: &Path, known: &[&str]) -> Result<Self> {
         let mut bytes = Vec::new();
         File::open(path)?.take(LARGEST + 1).read_to_end(&mut bytes)?;
         Self::parse(&bytes, known)
     }
 
     /// Works like [`Sheet::read`] on the content of a file.
-    pub fn parse(bytes: &[u8], known: &[&str]) -> Result<Self> {
+    pub(crate) fn parse(bytes: &[u8], known: &[&str]) -> Result<Self> {
         if bytes.len() as u64 > LARGEST {
             bail!("it is larger than {} MiB; export fewer columns", LARGEST >> 20);
         }
@@ -117,19 +117,19 @@ impl Sheet {
     }
 
     /// Returns the columns that have one of these titles, in the order of the titles.
-    pub fn columns(&self, titles: &[&str]) -> Vec<usize> {
+    pub(crate) fn columns(&self, titles: &[&str]) -> Vec<usize> {
         let header: Vec<String> = self.header.iter().map(|title| fold(title)).collect();
         titles.iter().filter_map(|title| header.iter().position(|cell| cell == title)).collect()
     }
 
     /// Returns the first of [`Sheet::columns`].
-    pub fn column(&self, titles: &[&str]) -> Option<usize> {
+    pub(crate) fn column(&self, titles: &[&str]) -> Option<usize> {
         self.columns(titles).first().copied()
     }
 
     /// Renders the table so that a spreadsheet shows its accents and runs no formula. The
     /// columns of `comments` stay as they are: teachers wrote them, and students will read them.
-    pub fn render(&self, comments: &[usize]) -> Result<Vec<u8>> {
+    pub(crate) fn render(&self, comments: &[usize]) -> Result<Vec<u8>> {
         let mut table = csv::WriterBuilder::new()
             .delimiter(self.delimiter)
             .terminator(csv::Terminator::CRLF)

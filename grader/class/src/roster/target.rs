@@ -70,7 +70,7 @@ pub(crate) struct Mark {
 
 impl Roster {
     /// Finds the column with this title, or else the only one that could be meant.
-    pub fn target(&self, asked: Option<&str>) -> Result<Target> {
+    pub(crate) fn target(&self, asked: Option<&str>) -> Result<Target> {
         let header = &self.sheet.header;
         let plain = match self.platform {
             Some(Platform::Gradescope) => self.sheet.column(&["totalscore"]),
@@ -147,13 +147,13 @@ impl Roster {
     }
 
     /// Returns true if the instructor has excused a student on the platform.
-    pub fn is_excused(&self, target: &Target, row: usize) -> bool {
+    pub(crate) fn is_excused(&self, target: &Target, row: usize) -> bool {
         let cell = target.column.map(|at| fold(&self.sheet.rows[row][at]));
         matches!(cell.as_deref(), Some("ex" | "excused" | "exempt"))
     }
 
     /// Returns the mark that a student already has. A platform's placeholder is not a mark.
-    pub fn mark(&self, target: &Target, row: usize) -> Option<&str> {
+    pub(crate) fn mark(&self, target: &Target, row: usize) -> Option<&str> {
         let cells = &self.sheet.rows[row];
         // Blackboard writes `Needs Grading(80.00)` if a graded attempt came before the new one.
         let cell = cells[target.column?].trim().trim_start_matches("Needs Grading");
@@ -179,7 +179,7 @@ impl Roster {
     }
 
     /// Returns the title and the use of each column.
-    pub fn uses(&self, target: Option<&Target>) -> Vec<(&str, String)> {
+    pub(crate) fn uses(&self, target: Option<&Target>) -> Vec<(&str, String)> {
         let describe = |(at, purpose): (usize, Option<&str>)| {
             let purpose = match purpose {
                 _ if target.is_some_and(|t| t.column == Some(at)) => "gets the points",
@@ -215,14 +215,14 @@ impl Roster {
     }
 
     /// Returns the name of the written roster.
-    pub fn file_name(&self) -> &'static str {
+    pub(crate) fn file_name(&self) -> &'static str {
         // Blackboard expects this extension for a file with tabs.
         let tabs = self.platform == Some(Platform::Blackboard) && self.sheet.delimiter == b'\t';
         if tabs { "roster.xls" } else { "roster.csv" }
     }
 
     /// Renders the roster with the `marks` of its rows.
-    pub fn filled(&self, target: &Target, marks: &BTreeMap<usize, Mark>) -> Result<Vec<u8>> {
+    pub(crate) fn filled(&self, target: &Target, marks: &BTreeMap<usize, Mark>) -> Result<Vec<u8>> {
         let Sheet { delimiter, header, rows } = &self.sheet;
         let mut kept: Vec<Option<usize>> =
             (0..header.len()).filter(|at| self.keeps(target, *at)).map(Some).collect();

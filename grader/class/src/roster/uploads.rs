@@ -65,7 +65,7 @@ pub(crate) struct Download {
 
 impl Download {
     /// Finds the form from the roster and from all names.
-    pub fn of<'a>(roster: Option<&Roster>, names: impl Iterator<Item = &'a str>) -> Self {
+    pub(crate) fn of<'a>(roster: Option<&Roster>, names: impl Iterator<Item = &'a str>) -> Self {
         let (mut all, mut votes) = (0, 0);
         for name in names {
             let Some(first) = parse(name).into_iter().next() else { continue };
@@ -78,7 +78,7 @@ impl Download {
     }
 
     /// Returns the parts of a name, or `None` if it is not from the platform.
-    pub fn read(self, name: &str) -> Option<Upload<'_>> {
+    pub(crate) fn read(self, name: &str) -> Option<Upload<'_>> {
         let mut readings = parse(name).into_iter();
         match self.platform {
             // Courses collect work in Gradescope, and keep their grades on another platform.
@@ -174,7 +174,7 @@ struct Submitted {
 impl Submitters {
     /// Reads [`METADATA`]. It also contains the output of all tests of all attempts. So it is read
     /// line by line, in the layout that Gradescope writes, instead of as a whole YAML document.
-    pub fn read(file: impl Read) -> Result<Self> {
+    pub(crate) fn read(file: impl Read) -> Result<Self> {
         let (mut found, mut id, mut inside) = (Submitters::default(), String::new(), false);
         for line in BufReader::new(file).lines() {
             let line = line?;

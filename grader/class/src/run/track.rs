@@ -51,7 +51,7 @@ pub(super) struct Counts {
 
 impl<'a> Running<'a> {
     /// Begins a run without a time limit, and without conversations.
-    pub fn new(
+    pub(crate) fn new(
         plan: &'a Plan,
         book: &'a Gradebook,
         progress: &'a Progress,

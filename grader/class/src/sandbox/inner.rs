@@ -50,7 +50,7 @@ pub fn run_if_asked() -> Option<ExitCode> {
 impl Inside {
     /// Applies the restrictions and replaces this process with the program. Returns only if that
     /// fails.
-    pub fn exec(self) -> ExitCode {
+    pub(crate) fn exec(self) -> ExitCode {
         let Some((program, arguments)) = self.command.split_first() else {
             return ExitCode::from(3);
         };

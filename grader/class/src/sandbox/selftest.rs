@@ -111,7 +111,7 @@ pub fn run(
 
 impl SandboxProbe {
     /// Makes all attempts and prints a line for each.
-    pub fn run(self) -> ExitCode {
+    pub(crate) fn run(self) -> ExitCode {
         if self.wait {
             // A process of the fork bomb only waits until it is killed. If that does not happen, it
             // ends after a minute.

@@ -71,7 +71,7 @@ struct Stray<'a> {
 }
 
 impl Layout {
-    pub fn new(folders: Vec<String>, starter: Files, example: String) -> Self {
+    pub(crate) fn new(folders: Vec<String>, starter: Files, example: String) -> Self {
         let paths = starter.keys().map(|path| (path.to_ascii_lowercase(), path.clone())).collect();
         let lines = starter.iter().map(|(path, text)| (path.clone(), code(text))).collect();
         let has_holes =

@@ -65,7 +65,7 @@ enum Action {
 
 impl<'a> Scan<'a> {
     /// Scans the parts of a submission. Opens archives inside them down to `depth`.
-    pub fn of(
+    pub(crate) fn of(
         parts: &[Part],
         layout: &'a Layout,
         wanted: &'a BTreeSet<String>,

@@ -38,7 +38,7 @@ pub(super) fn signature(start: &[u8]) -> Option<&'static [u8]> {
 
 impl Streams {
     /// Opens a file that has this [`signature`].
-    pub fn new(file: Source, signature: &'static [u8]) -> io::Result<Self> {
+    pub(crate) fn new(file: Source, signature: &'static [u8]) -> io::Result<Self> {
         let decoder = match signature {
             GZIP => Decoder::Gzip(flate2::bufread::GzDecoder::new(file).into()),
             BZIP2 => Decoder::Bzip2(bzip2::bufread::BzDecoder::new(file)),

@@ -321,7 +321,5 @@ fn quiet_region(region: &Region) -> QuietRegion {
 }
 
 fn healthy_store(id: u64) -> Store {
-    let mut store = Store::default();
-    store.id = id;
-    store
+    Store { id, ..Store::default() }
 }

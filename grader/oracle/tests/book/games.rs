@@ -21,8 +21,7 @@ const WORDS: &str = "timeout deliver drop run cut log nodes stage expect leader 
     votes n1 n2 n9 0 1 5 18446744073709551615 a b put get commit prewrite data clients é <b> # \n \n \n";
 
 fn explore(node: &dyn Launch<RaftNode>, walks: u64) -> Played {
-    let mut request = Request::default();
-    request.walks = walks;
+    let request = Request { walks, ..Request::default() };
     raft_game::play(node, &request, &mut ())
 }
 

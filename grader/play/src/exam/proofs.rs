@@ -115,9 +115,7 @@ mod tests {
     use super::*;
 
     fn stopped(cause: Cause) -> Played {
-        let mut played = Played::default();
-        played.stop = Some(Stop::new(cause, ""));
-        played
+        Played { stop: Some(Stop::new(cause, "")), ..Played::default() }
     }
 
     #[test]

@@ -34,7 +34,7 @@ impl Diff {
     ///
     /// # Errors
     /// A line cannot be parsed. The error contains its number.
-    pub fn parse(text: &str, first: usize) -> Result<Self, Wrong> {
+    pub(crate) fn parse(text: &str, first: usize) -> Result<Self, Wrong> {
         let (mut hunks, mut path, mut in_hunk) = (Vec::<Hunk>::new(), None, false);
         let mut lines = (first..).zip(text.lines()).peekable();
         while let Some((number, line)) = lines.next() {
@@ -76,13 +76,13 @@ impl Diff {
     }
 
     /// Returns the files that the diff changes.
-    pub fn paths(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
         self.hunks.chunk_by(|a, b| a.path == b.path).map(|hunks| hunks[0].path.as_str())
     }
 
     /// Returns the lines of a file that the diff changes, counted from 1 before the change. Returns
     /// none where the diff no longer applies.
-    pub fn lines_in(&self, path: &str, text: &str) -> Vec<usize> {
+    pub(crate) fn lines_in(&self, path: &str, text: &str) -> Vec<usize> {
         let changed = |new: String| {
             let same = |(old, new): &(&str, &str)| old == new;
             let before = text.lines().zip(new.lines()).take_while(same).count();
@@ -97,7 +97,7 @@ impl Diff {
     ///
     /// # Errors
     /// The diff no longer applies. The error contains the place and the reason.
-    pub fn apply(&self, to: &Files) -> Result<Files, Wrong> {
+    pub(crate) fn apply(&self, to: &Files) -> Result<Files, Wrong> {
         let mut changed = Files::new();
         // From the end, so that no hunk moves the place of another.
         for hunk @ Hunk { path, line, .. } in self.hunks.iter().rev() {

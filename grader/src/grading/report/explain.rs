@@ -66,7 +66,7 @@ const SLOW_MACHINE: &str =
 
 impl Context<'_> {
     /// The explanation of the first stage that did not pass; empty if all passed.
-    pub fn first(&self, report: &Report) -> String {
+    pub(crate) fn first(&self, report: &Report) -> String {
         let Some(stage) = report.first_open() else { return String::new() };
         if let Some(error) = &stage.build_error {
             return self.build_error(stage, error);
@@ -78,7 +78,7 @@ impl Context<'_> {
     }
 
     /// The explanation of one test that did not pass.
-    pub fn test(&self, report: &Report, stage: &StageReport, test: &TestReport) -> String {
+    pub(crate) fn test(&self, report: &Report, stage: &StageReport, test: &TestReport) -> String {
         if test.outcome.status != Status::NotWritten {
             return self.failure(report, stage, test, true);
         }
@@ -397,7 +397,7 @@ impl Context<'_> {
     }
 
     /// A row with a command. It is never wrapped, so that it can be copied.
-    pub fn command(&self, label: &str, command: &str) -> String {
+    pub(crate) fn command(&self, label: &str, command: &str) -> String {
         format!("  {}  {command}\n", self.paint.dim(format!("{label:<6}")))
     }
 

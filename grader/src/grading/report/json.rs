@@ -20,7 +20,7 @@ struct Whole<'a> {
 }
 
 /// Renders the report as JSON.
-pub fn render(report: &Report) -> String {
+pub(crate) fn render(report: &Report) -> String {
     let whole = Whole {
         format: 1,
         passed: report.passed(),

@@ -103,13 +103,13 @@ pub enum Standing {
 impl Report {
     /// Returns true if every selected stage passed. Extra-credit stages that are not started do not
     /// count.
-    pub fn passed(&self) -> bool {
+    pub(crate) fn passed(&self) -> bool {
         self.first_open().is_none()
     }
 
     /// The first stage that did not pass. Extra-credit stages that are not started count only if
     /// nothing else was selected.
-    pub fn first_open(&self) -> Option<&StageReport> {
+    pub(crate) fn first_open(&self) -> Option<&StageReport> {
         let asked = self.stages.iter().all(|stage| stage.extra || stage.is_unscored());
         let open = |stage: &&StageReport| asked && stage.standing() != Standing::Passed;
         let mut stages = self.stages.iter();
@@ -168,12 +168,12 @@ impl StageReport {
     }
 
     /// The number of tests with this status.
-    pub fn count(&self, status: Status) -> usize {
+    pub(crate) fn count(&self, status: Status) -> usize {
         self.tests.iter().filter(|t| t.outcome.status == status).count()
     }
 
     /// The state of the stage.
-    pub fn standing(&self) -> Standing {
+    pub(crate) fn standing(&self) -> Standing {
         let has = |status| {
             self.tests.iter().any(|t| t.outcome.status == status && !t.needs_another_look())
         };

@@ -102,7 +102,7 @@ impl Progress {
     }
 
     /// Ends the current phase. The line stays empty until the next one starts.
-    pub fn done(&self) {
+    pub(crate) fn done(&self) {
         self.change(|state| *state = State::default());
     }
 

@@ -62,7 +62,7 @@ impl Sealed {
     ///
     /// # Errors
     /// This is not the workspace of a hunt, or the file is damaged.
-    pub fn read(workspace: &Workspace) -> Result<(Self, Answer)> {
+    pub(crate) fn read(workspace: &Workspace) -> Result<(Self, Answer)> {
         let text = workspace.read(FILE).context(
             "this is not the workspace of a bug hunt; `cargo grade bughunt` creates one",
         )?;

@@ -29,7 +29,7 @@ use crate::student::list::count;
 /// # Errors
 /// There is no such hole, a function cannot be found, or a file cannot be written. In all these
 /// cases, no source has changed.
-pub fn reset(workspace: &Workspace, course: &Course, id: &str) -> Result<String> {
+pub(crate) fn reset(workspace: &Workspace, course: &Course, id: &str) -> Result<String> {
     let (stage, hole) = course.hole(id)?;
     let (base, solved) = (Base::read(workspace)?, Solved::of(workspace)?);
     if solved.has(&hole.id) && track::is_rule(hole) {

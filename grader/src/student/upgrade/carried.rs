@@ -43,7 +43,7 @@ impl Carried {
     ///
     /// # Errors
     /// The file is damaged.
-    pub fn read(workspace: &Workspace) -> Result<Self> {
+    pub(crate) fn read(workspace: &Workspace) -> Result<Self> {
         match workspace.read(CARRIED) {
             Ok(text) => serde_json::from_str(&text).with_context(|| {
                 format!(

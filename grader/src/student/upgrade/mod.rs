@@ -36,7 +36,7 @@ pub(crate) use settle::settle;
 use crate::student::list::count;
 
 /// Describes the effects of a plan.
-pub fn render(plan: &Plan) -> String {
+pub(crate) fn render(plan: &Plan) -> String {
     let mut text = format!("Upgrade from course {} to course {}.\n", plan.from, plan.to);
     let mut block = |title: &str, files: &[String]| {
         if !files.is_empty() {

@@ -191,7 +191,7 @@ async fn a_full_queue_makes_the_caller_wait() {
     let context = Context::default();
     let mut writes = Vec::new();
     // One more than the capacity of the queue.
-    for n in 0..=crate::server::QUEUE {
+    for n in 0..=super::QUEUE {
         writes.push(queued(&storage, &context, put(&n.to_string(), "v")));
     }
     gated.permits.add_permits(Semaphore::MAX_PERMITS / 2);

@@ -24,7 +24,7 @@ pub struct HealthService {
 
 impl HealthService {
     /// Creates the health service of the server that `stop` ends.
-    pub fn new(stop: Stop) -> Self {
+    pub(crate) fn new(stop: Stop) -> Self {
         HealthService { stop }
     }
 

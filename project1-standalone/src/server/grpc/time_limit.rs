@@ -26,7 +26,7 @@ pub struct TimeLimit<S> {
 
 impl<S> TimeLimit<S> {
     /// Wraps a service, whose calls must run on a tokio runtime.
-    pub fn new(service: S) -> Self {
+    pub(crate) fn new(service: S) -> Self {
         TimeLimit { service }
     }
 }

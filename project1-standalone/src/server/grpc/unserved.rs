@@ -51,7 +51,7 @@ struct Log {
 
 impl<S> Named<S> {
     /// Wraps the service at `addr`. The address appears in the log.
-    pub fn new(service: S, addr: SocketAddr) -> Self {
+    pub(crate) fn new(service: S, addr: SocketAddr) -> Self {
         Named { service, log: Arc::new(Log { addr, logged_methods: Mutex::default() }) }
     }
 }

@@ -67,12 +67,12 @@ impl<'w, 'a> Kv<'w, 'a> {
     /// # Errors
     /// The store fails to start. All methods below can fail if the store ends or gives an invalid
     /// answer.
-    pub fn in_memory(run: &'w mut World<'a>) -> Outcome<Self> {
+    pub(crate) fn in_memory(run: &'w mut World<'a>) -> Outcome<Self> {
         Self::start(run, Backend::Memory)
     }
 
     /// Starts the student's storage on an empty simulated disk.
-    pub fn on_disk(run: &'w mut World<'a>) -> Outcome<Self> {
+    pub(crate) fn on_disk(run: &'w mut World<'a>) -> Outcome<Self> {
         Self::start(run, Backend::Standalone)
     }
 
@@ -89,19 +89,19 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Returns the random number generator of this run.
-    pub fn rng(&mut self) -> &mut Rng {
+    pub(crate) fn rng(&mut self) -> &mut Rng {
         &mut self.run.rng
     }
 
     /// Kills the store and starts it again on `disk`.
-    pub fn restart_on(&mut self, disk: Vec<u8>) -> Outcome {
+    pub(crate) fn restart_on(&mut self, disk: Vec<u8>) -> Outcome {
         self.link = self.run.start()?;
         self.disk = DiskImage::of(disk.clone());
         self.open(disk)
     }
 
     /// Simulates a power failure that loses all unsynced data, and restarts the store.
-    pub fn power_cut(&mut self) -> Outcome {
+    pub(crate) fn power_cut(&mut self) -> Outcome {
         let disk = self.disk.synced().to_vec();
         self.restart_on(disk)
     }
@@ -138,31 +138,31 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Sets the clock, in seconds.
-    pub fn set_clock(&mut self, now: u64) -> Outcome {
+    pub(crate) fn set_clock(&mut self, now: u64) -> Outcome {
         let set = self.done(Input::SetClock(now))?;
         expect_ok("setting the clock", set)
     }
 
     /// Sets the storage's term.
-    pub fn set_term(&mut self, term: u64) -> Outcome {
+    pub(crate) fn set_term(&mut self, term: u64) -> Outcome {
         let set = self.done(Input::SetTerm(term))?;
         expect_ok("setting the term", set)
     }
 
     /// Makes the storage serve only this region from now on.
-    pub fn serve(&mut self, region: u64) -> Outcome {
+    pub(crate) fn serve(&mut self, region: u64) -> Outcome {
         let set = self.done(Input::Serve(region))?;
         expect_ok("serving one region", set)
     }
 
     /// Makes the next call of the storage fail with `fault`.
-    pub fn fail_once(&mut self, fault: Fault) -> Outcome {
+    pub(crate) fn fail_once(&mut self, fault: Fault) -> Outcome {
         let set = self.done(Input::Fail(fault))?;
         expect_ok("setting a fault", set)
     }
 
     /// Calls `Storage::write` and returns its result.
-    pub fn try_write(&mut self, batch: Vec<Change>) -> Outcome<Result<(), StorageError>> {
+    pub(crate) fn try_write(&mut self, batch: Vec<Change>) -> Outcome<Result<(), StorageError>> {
         self.done(Input::Write(batch))
     }
 
@@ -208,7 +208,7 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Calls `iter_cf`, makes these moves, and returns the pair after each of them.
-    pub fn walk(
+    pub(crate) fn walk(
         &mut self,
         reader: Reader,
         cf: Cf,
@@ -225,7 +225,10 @@ impl<'w, 'a> Kv<'w, 'a> {
     }
 
     /// Makes one raw call. Returns the response or the gRPC status.
-    pub fn try_call<C: Call>(&mut self, request: C) -> Outcome<Result<C::Response, StorageError>> {
+    pub(crate) fn try_call<C: Call>(
+        &mut self,
+        request: C,
+    ) -> Outcome<Result<C::Response, StorageError>> {
         let mut answers = self.calls(0, vec![request])?;
         answers.pop().ok_or_else(|| nonsense(None))
     }
@@ -310,13 +313,13 @@ fn short(text: &str) -> String {
 }
 
 /// Returns the engine key of a raw key (see `keys.rs`).
-pub fn raw_key(key: &[u8]) -> Vec<u8> {
+pub(crate) fn raw_key(key: &[u8]) -> Vec<u8> {
     [b"r", key].concat()
 }
 
 /// Returns the stored bytes of a raw value: the value itself, and the second at which it expires
 /// (0: never).
-pub fn raw_value(value: &[u8], expires_at: u64) -> Vec<u8> {
+pub(crate) fn raw_value(value: &[u8], expires_at: u64) -> Vec<u8> {
     [value, &expires_at.to_be_bytes()].concat()
 }
 
@@ -326,7 +329,7 @@ pub(crate) fn raw_pair(cf: Cf, key: &[u8], value: &[u8]) -> Change {
 }
 
 /// The name of a column family in a request.
-pub fn cf_name(cf: Cf) -> &'static str {
+pub(crate) fn cf_name(cf: Cf) -> &'static str {
     match cf {
         Cf::Default => "default",
         Cf::Lock => "lock",
@@ -336,12 +339,12 @@ pub fn cf_name(cf: Cf) -> &'static str {
 }
 
 /// Formats a value that may be absent.
-pub fn show_value(value: Option<&Vec<u8>>) -> String {
+pub(crate) fn show_value(value: Option<&Vec<u8>>) -> String {
     value.map_or_else(|| "nothing".into(), |value| show(value))
 }
 
 /// Formats pairs.
-pub fn show_pairs<'p>(pairs: impl IntoIterator<Item = (&'p [u8], &'p [u8])>) -> String {
+pub(crate) fn show_pairs<'p>(pairs: impl IntoIterator<Item = (&'p [u8], &'p [u8])>) -> String {
     let pairs: Vec<String> =
         pairs.into_iter().map(|(k, v)| format!("{}={}", show(k), show(v))).collect();
     match pairs.len() {

@@ -80,7 +80,9 @@ fn configured(
             Setting::MaxCommittedSize(bytes) => config.max_committed_size_per_ready = bytes,
             Setting::SkipBcastCommit => config.skip_bcast_commit = true,
             Setting::AcceptJoint => config.quorum = |conf| Majority::of(&voters(&conf.voters)),
-            other => panic!("this adapter is older than the suite: {other:?}"),
+            Setting::RawNode => {
+                unreachable!("it selects the adapter, and is not an option of a node")
+            }
         }
     }
     Ok((config, store))

@@ -62,7 +62,7 @@ impl Dialect for WithoutSnapshots {
 
 /// Returns the context of a request to the peer on this store, as a client with a current region
 /// map sends it.
-pub fn context(to: NodeId) -> Context {
+pub(crate) fn context(to: NodeId) -> Context {
     Context {
         region_id: 1,
         region_epoch: Some(RegionEpoch { conf_ver: 1, version: 1 }),

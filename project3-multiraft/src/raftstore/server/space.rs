@@ -208,7 +208,7 @@ impl Space {
         let (what, way_out) = match level {
             Shortage::Short => ("no new values", WAY_OUT.into()),
             Shortage::Floor => ("no new values or transactions", WAY_OUT.into()),
-            _ => ("no writes", way_out_when_full(self.store_id)),
+            Shortage::Full => ("no writes", way_out_when_full(self.store_id)),
         };
         format!("the disk of store {} is almost full, so it takes {what}: {way_out}", self.store_id)
     }

@@ -74,7 +74,7 @@ impl Disk {
     ///
     /// # Errors
     /// The storage engine fails. Then it is unknown whether the batch is on disk.
-    pub fn save(&self, writes: &[Write], sync: bool) -> Result<()> {
+    pub(crate) fn save(&self, writes: &[Write], sync: bool) -> Result<()> {
         let mut batch = WriteBatch::new();
         for write in writes {
             match &write.value {

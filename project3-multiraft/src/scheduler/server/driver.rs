@@ -79,11 +79,7 @@ pub struct Driver {
 
 impl Driver {
     /// Creates a driver whose uptime starts now. If saving fails, it triggers `stop`.
-    pub fn new(cluster: Cluster, disk: Disk, stop: Stop) -> Self {
-        Driver::with(Persistence::Alone(Box::new(cluster), disk), stop)
-    }
-
-    pub(super) fn with(persistence: Persistence, stop: Stop) -> Self {
+    pub(super) fn new(persistence: Persistence, stop: Stop) -> Self {
         Driver {
             state: Mutex::new(State { persistence, streams: BTreeMap::new() }),
             change_count: watch::Sender::new(0),
@@ -195,7 +191,7 @@ impl Driver {
 
     /// Asks until the answer is `complete`, or until [`INCOMPLETE_ANSWER_TIMEOUT`] has passed. Then
     /// returns the last answer.
-    pub async fn hold<T>(
+    pub(crate) async fn hold<T>(
         &self,
         ask: impl Fn(&Cluster, Times) -> T,
         complete: impl Fn(&T) -> bool,
@@ -222,7 +218,7 @@ impl Driver {
     ///
     /// # Errors
     /// As [`Driver::call`], or the scheduler is shutting down.
-    pub async fn wait_for_ids(&self) -> Result<(), Status> {
+    pub(crate) async fn wait_for_ids(&self) -> Result<(), Status> {
         let wait = self.wait_until(Cluster::gives_ids);
         tokio::time::timeout(ID_REQUEST_TIMEOUT, wait).await.unwrap_or(Ok(()))
     }
@@ -263,7 +259,7 @@ impl Driver {
     }
 
     /// Sends the orders for this store to this stream from now on.
-    pub fn connect(&self, store: u64, stream: &mpsc::Sender<Order>) {
+    pub(crate) fn connect(&self, store: u64, stream: &mpsc::Sender<Order>) {
         let mut state = self.lock();
         let known = state.streams.get(&store).is_some_and(|known| known.same_channel(stream));
         if !known {
@@ -272,7 +268,7 @@ impl Driver {
     }
 
     /// Removes a stream that has ended.
-    pub fn disconnect(&self, stream: &mpsc::Sender<Order>) {
+    pub(crate) fn disconnect(&self, stream: &mpsc::Sender<Order>) {
         self.lock().streams.retain(|_, known| !known.same_channel(stream));
     }
 

@@ -64,7 +64,7 @@ pub struct Service {
 
 impl Service {
     /// Creates the service for a single-member scheduler. Its streams end when `stop` fires.
-    pub fn new(driver: Arc<Driver>, member: Member, stop: Stop) -> Self {
+    pub(crate) fn new(driver: Arc<Driver>, member: Member, stop: Stop) -> Self {
         Service { driver, member, security: Security::default(), stop }
     }
 
@@ -76,7 +76,7 @@ impl Service {
     /// Returns the service for the server, together with the etcd calls that Go clients use.
     /// Messages may be larger than tonic's default limit, for example the report of a batch split.
     /// The limit is that of `with_etcd`.
-    pub fn into_server(self) -> impl GrpcService {
+    pub(crate) fn into_server(self) -> impl GrpcService {
         let url = self.member.client_urls.first().map_or("", String::as_str);
         let address = url.split_once("://").map_or(url, |(_, address)| address).to_owned();
         let security = self.security.clone();

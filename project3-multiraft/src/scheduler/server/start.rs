@@ -73,7 +73,7 @@ impl Scheduler {
             peer_urls: vec![url.clone()],
             client_urls: vec![url],
         };
-        let driver = Arc::new(Driver::with(persistence, stop.clone()));
+        let driver = Arc::new(Driver::new(persistence, stop.clone()));
         let service = Service::new(driver.clone(), member, stop.clone());
         let service = ServiceRouter {
             takes: between_members,
@@ -118,13 +118,13 @@ impl Scheduler {
     }
 
     /// Returns the address of the status pages.
-    pub fn status_addr(&self) -> SocketAddr {
+    pub(crate) fn status_addr(&self) -> SocketAddr {
         self.status_addr
     }
 
     /// Completes when the scheduler has to stop: its disk has failed, it was removed, or its
     /// cluster has another scheduler.
-    pub async fn ended(&self) {
+    pub(crate) async fn ended(&self) {
         self.stop.clone().stopped().await;
     }
 

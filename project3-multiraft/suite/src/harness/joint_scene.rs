@@ -94,7 +94,7 @@ pub(crate) fn expect_changes(node: &mut Node, wanted: &[Change], why: &str) -> O
 }
 
 /// Returns the leader among these nodes.
-pub fn leader_of(net: &mut Net, ids: &[u64], why: &str) -> Outcome<u64> {
+pub(crate) fn leader_of(net: &mut Net, ids: &[u64], why: &str) -> Outcome<u64> {
     for &id in ids {
         if net.status(id)?.role == Role::Leader {
             return Ok(id);

@@ -51,7 +51,7 @@ pub(crate) fn led_group<'l>(lab: &'l Lab<'l>, size: u64) -> Outcome<Net<'l>> {
 }
 
 /// Starts a node that has no members yet.
-pub fn stranger(net: &mut Net, id: u64) -> Outcome {
+pub(crate) fn stranger(net: &mut Net, id: u64) -> Outcome {
     net.join(Setup::of(id, &[]))
 }
 
@@ -91,7 +91,7 @@ pub(crate) fn expect_changes(node: &mut Node, wanted: &[ConfChange], why: &str) 
 }
 
 /// Checks that this leader accepts a proposal.
-pub fn expect_open(node: &mut Node, why: &str) -> Outcome {
+pub(crate) fn expect_open(node: &mut Node, why: &str) -> Outcome {
     expect_answer(node, true, why)
 }
 
@@ -133,7 +133,7 @@ pub(crate) fn transfer_request(transferee: u64, to: u64, term: u64) -> Message {
 }
 
 /// Returns the message with which a follower forwards proposals to its leader.
-pub fn forward(from: u64, to: u64, entries: Vec<Entry>) -> Message {
+pub(crate) fn forward(from: u64, to: u64, entries: Vec<Entry>) -> Message {
     Message { entries, ..message(MessageType::MsgPropose, from, to, 0) }
 }
 

@@ -231,8 +231,7 @@ fn the_map_has_the_current_members(run: &mut Run<'_, Cluster>) -> Outcome {
     let (start_key, end_key) = (left.end_key.clone(), right.start_key.clone());
     let middle = Region { start_key, end_key, ..parent_of(&[ME]) };
     let stale = |id| header(&Region { id, region_epoch: Some(epoch(3, 8)), ..parent() });
-    // Both neighbours are asked, because the `route.rs` of an older checkpoint names the region on
-    // the right.
+    // Both neighbours are asked, so that the error may name either of them.
     let puts = [put_command(stale(left.id), b"a", b"1"), put_command(stale(right.id), b"x", b"1")];
     let mut bench = Bench::with(run, ME.store_id, config(&[left, middle, right]))?;
     bench.followers = Followers::Silent;

@@ -42,12 +42,12 @@ fn decode(mut bytes: &[u8]) -> Option<(Vec<u8>, &[u8])> {
 }
 
 /// Returns the engine key of a key's lock.
-pub fn lock_key(key: &[u8]) -> Vec<u8> {
+pub(crate) fn lock_key(key: &[u8]) -> Vec<u8> {
     [b"x", &encode(key)[..]].concat()
 }
 
 /// Returns the engine key of a version.
-pub fn version_key(key: &[u8], ts: Ts) -> Vec<u8> {
+pub(crate) fn version_key(key: &[u8], ts: Ts) -> Vec<u8> {
     [&lock_key(key)[..], &(u64::MAX - ts).to_be_bytes()].concat()
 }
 
@@ -223,7 +223,7 @@ impl Write {
     }
 
     /// Decodes a record, or returns `None` if the bytes are not one.
-    pub fn parse(bytes: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(bytes: &[u8]) -> Option<Self> {
         let mut input = Input(bytes);
         let mut write = Write::new(input.kind()?, input.varint()?);
         while let Some(letter) = input.byte() {

@@ -31,7 +31,7 @@ impl Instructor<'_> {
     }
 
     /// Takes one way of each message, if there are any, and runs the command again.
-    pub fn obey(&mut self, way: usize) -> Result<(), Fault> {
+    pub(crate) fn obey(&mut self, way: usize) -> Result<(), Fault> {
         let messages = self.messages();
         if messages.is_empty() {
             return Ok(());

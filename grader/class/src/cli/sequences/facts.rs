@@ -65,7 +65,7 @@ pub enum Mark {
 }
 
 impl Mark {
-    pub fn number(self) -> u32 {
+    pub(crate) fn number(self) -> u32 {
         let (Mark::Imported(number) | Mark::Staff(number)) = self;
         number
     }
@@ -100,7 +100,7 @@ pub enum Table {
 impl Table {
     pub const ALL: [Table; 2] = [Table::Overrides, Table::Penalties];
 
-    pub fn option(self) -> &'static str {
+    pub(crate) fn option(self) -> &'static str {
         match self {
             Table::Overrides => "--override",
             Table::Penalties => "--add",
@@ -153,7 +153,7 @@ pub struct Facts {
 
 impl Facts {
     /// Cy has handed in nothing, and the work of Ed and Flo does not compile.
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         use Work::{Broken, Full, Partial};
         let mut students = std::array::from_fn(|author| Student { author, ..Student::default() });
         // Ada's cells keep the columns from being empty, which would drop them on purpose.
@@ -174,13 +174,13 @@ impl Facts {
         Facts { class, disk, paths, passes: [false; 2] }
     }
 
-    pub fn rows(&mut self, table: Table) -> &mut Rows {
+    pub(crate) fn rows(&mut self, table: Table) -> &mut Rows {
         self.disk.entry(self.paths[table as usize].clone()).or_default()
     }
 
     /// Returns Canvas's download and export, and the instructor's tables. `record` is the file in
     /// which a submission names its starter.
-    pub fn files(&self, record: &Files) -> Files {
+    pub(crate) fn files(&self, record: &Files) -> Files {
         let mut files = Files::from([("export.csv".into(), self.class.export().into())]);
         for submission in self.class.listed().filter_map(|at| self.class.submission(at)) {
             let (Submission { author, work }, folder) = (submission, submission.folder());
@@ -197,12 +197,12 @@ impl Facts {
 
 impl Class {
     /// Returns the positions of the students in the export.
-    pub fn listed(&self) -> impl Iterator<Item = usize> + use<> {
+    pub(crate) fn listed(&self) -> impl Iterator<Item = usize> + use<> {
         let unlisted = self.unlisted;
         (0..NAMES.len()).filter(move |at| Some(*at) != unlisted)
     }
 
-    pub fn submission(&self, student: usize) -> Option<Submission> {
+    pub(crate) fn submission(&self, student: usize) -> Option<Submission> {
         let author = self.students[student].author;
         self.works[author].map(|work| Submission { author, work })
     }
@@ -244,15 +244,15 @@ fn line((student, row): (&usize, &Row)) -> String {
 }
 
 /// Returns a table of points by hand.
-pub fn with_header(rows: String) -> Vec<u8> {
+pub(crate) fn with_header(rows: String) -> Vec<u8> {
     format!("student,points,reason\n{rows}").into()
 }
 
 /// Returns the files as the content of a folder.
-pub fn inside(folder: &str, files: &Files) -> Files {
+pub(crate) fn inside(folder: &str, files: &Files) -> Files {
     files.iter().map(|(path, content)| (format!("{folder}/{path}"), content.clone())).collect()
 }
 
-pub fn decimal(hundredths: u32) -> String {
+pub(crate) fn decimal(hundredths: u32) -> String {
     format!("{}.{:02}", hundredths / 100, hundredths % 100)
 }

@@ -20,7 +20,7 @@ pub struct Folder<'a> {
 }
 
 impl<'a> Folder<'a> {
-    pub fn new(program: &'a Program) -> Self {
+    pub(crate) fn new(program: &'a Program) -> Self {
         Folder { program, files: Files::new(), command: class }
             .with("download/ada/kv/src/lib.rs", "// Full\n")
             .with("download/bo/kv/src/lib.rs", "// Full\n")
@@ -32,7 +32,7 @@ impl<'a> Folder<'a> {
         Folder { command: bare_class, ..self.clone() }
     }
 
-    pub fn with(&self, path: &str, content: impl Into<Vec<u8>>) -> Self {
+    pub(crate) fn with(&self, path: &str, content: impl Into<Vec<u8>>) -> Self {
         let mut folder = self.clone();
         folder.files.insert(path.into(), content.into());
         folder
@@ -70,20 +70,20 @@ impl<'a> Folder<'a> {
         self.without("download/bo/").with(LATE_FILE, "// Full\n")
     }
 
-    pub fn without(&self, prefix: &str) -> Self {
+    pub(crate) fn without(&self, prefix: &str) -> Self {
         let mut folder = self.clone();
         folder.files.retain(|path, _| !path.starts_with(prefix));
         folder
     }
 
     /// Returns the output of the command.
-    pub fn output(&self, options: &str) -> String {
+    pub(crate) fn output(&self, options: &str) -> String {
         self.program.run((self.command)(options), self.files.clone()).said
     }
 
     /// Runs the command, and checks the cells of Ada and Bo. Returns the folder after that.
     #[track_caller]
-    pub fn gives(&self, options: &str, cells: [&str; 2]) -> Self {
+    pub(crate) fn gives(&self, options: &str, cells: [&str; 2]) -> Self {
         let ran = self.program.run((self.command)(options), self.files.clone());
         assert!(ran.end.is_ok(), "{:?}", ran.end);
         let upload = tree::text(&ran.out, "roster.csv").unwrap().replace('"', "");
@@ -100,7 +100,7 @@ impl<'a> Folder<'a> {
 
     /// Checks that the command stops, also with `--plan`, and leaves the report as it is.
     #[track_caller]
-    pub fn stops(&self, options: &str, cause: &str) {
+    pub(crate) fn stops(&self, options: &str, cause: &str) {
         for options in [options.to_owned(), format!("{options} --plan")] {
             let ran = self.program.run((self.command)(&options), self.files.clone());
             assert!(ran.end.as_ref().is_err_and(|why| why.contains(cause)), "{:?}", ran.end);

@@ -88,7 +88,7 @@ struct Shards {
 }
 
 impl<'a> Instructor<'a> {
-    pub fn new(program: &'a Program, has_cluster: bool) -> Self {
+    pub(crate) fn new(program: &'a Program, has_cluster: bool) -> Self {
         Instructor {
             program,
             facts: Facts::new(),
@@ -102,12 +102,12 @@ impl<'a> Instructor<'a> {
         }
     }
 
-    pub fn take_all(&mut self, steps: &[Step]) -> Result<(), Fault> {
+    pub(crate) fn take_all(&mut self, steps: &[Step]) -> Result<(), Fault> {
         steps.iter().try_for_each(|step| self.take(*step))
     }
 
     /// Takes a step, and checks its result.
-    pub fn take(&mut self, step: Step) -> Result<(), Fault> {
+    pub(crate) fn take(&mut self, step: Step) -> Result<(), Fault> {
         self.steps += 1;
         self.log.push(step);
         let (facts, steps) = (&mut self.facts, self.steps);
@@ -191,7 +191,7 @@ impl<'a> Instructor<'a> {
         Ok(())
     }
 
-    pub fn fault(&self, what: &str) -> Fault {
+    pub(crate) fn fault(&self, what: &str) -> Fault {
         let place = if self.shards.is_some() { " on a cluster" } else { "" };
         format!("{:?}{place}:\n  {what}", self.log)
     }
@@ -312,7 +312,7 @@ pub(crate) fn bare_class(options: &str) -> String {
 }
 
 /// Returns the command of "A semester" with more options.
-pub fn class(options: &str) -> String {
+pub(crate) fn class(options: &str) -> String {
     let command = bare_class(&format!("--roster ./export.csv {options}"));
     if options.contains("--out-of") { command } else { format!("{command} --out-of {OUT_OF}") }
 }

@@ -84,7 +84,7 @@ pub struct Model {
 
 impl Model {
     /// Returns a word for each cause at which a run must stop. Its message must have one of them.
-    pub fn stops(&self, facts: &Facts, run: Run) -> Vec<String> {
+    pub(crate) fn stops(&self, facts: &Facts, run: Run) -> Vec<String> {
         let mut causes = Vec::new();
         causes.extend(facts.class.omission.map(|omission| match omission {
             Omission::Columns | Omission::BosDays => "`late days`".to_owned(),
@@ -123,7 +123,7 @@ impl Model {
     }
 
     /// Returns a word with which a run may stop, although it could also go on.
-    pub fn excuse(&self, class: &Class, run: Run) -> Option<&'static str> {
+    pub(crate) fn excuse(&self, class: &Class, run: Run) -> Option<&'static str> {
         (run == Run::Upload && self.is_of_older_version(class)).then(|| class.edition.version())
     }
 
@@ -148,7 +148,7 @@ impl Model {
     }
 
     /// Returns true if a review is right, although the student could also get the expected result.
-    pub fn may_ask(&self, student: usize) -> bool {
+    pub(crate) fn may_ask(&self, student: usize) -> bool {
         self.students[student].may_ask
     }
 
@@ -158,7 +158,7 @@ impl Model {
     }
 
     /// Notes that a student was not listed for review.
-    pub fn settle(&mut self, student: usize, expected: Expected) {
+    pub(crate) fn settle(&mut self, student: usize, expected: Expected) {
         let memory = &mut self.students[student];
         memory.may_ask = false;
         let mark = memory.shown.and_then(|shown| shown.mark);
@@ -169,7 +169,7 @@ impl Model {
     }
 
     /// Follows a run that does not stop. Returns the right result for each student.
-    pub fn expect(&mut self, facts: &Facts, run: Run) -> [Expected; NAMES.len()] {
+    pub(crate) fn expect(&mut self, facts: &Facts, run: Run) -> [Expected; NAMES.len()] {
         for at in Table::ALL.map(|table| table as usize).into_iter().filter(|at| facts.passes[*at])
         {
             self.passed[at] = Some((facts.paths[at].clone(), facts.disk[&facts.paths[at]].clone()));

@@ -44,7 +44,7 @@ pub struct Edition {
 }
 
 impl Edition {
-    pub fn version(self) -> &'static str {
+    pub(crate) fn version(self) -> &'static str {
         if self.is_raised { "0.0.2" } else { "0.0.1" }
     }
 }
@@ -58,7 +58,7 @@ pub struct Program {
 }
 
 impl Program {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let editions = [false, true].into_iter().flat_map(|has_dropped_test| {
             [false, true].map(|is_raised| Edition { has_dropped_test, is_raised })
         });
@@ -71,12 +71,12 @@ impl Program {
     }
 
     /// Returns the file in which a submission names the starter that it was written for.
-    pub fn record(&self) -> Files {
+    pub(crate) fn record(&self) -> Files {
         Files::from([(BASE.into(), self.course(Edition::default()).starter[BASE].clone())])
     }
 
     /// Runs a command in a folder with these files. `./` stands for that folder.
-    pub fn run(&self, command: String, files: Files) -> Ran {
+    pub(crate) fn run(&self, command: String, files: Files) -> Ran {
         self.run_on(Edition::default(), command, files)
     }
 

@@ -74,14 +74,13 @@ impl Log {
 
     /// Draws the entries, with a frame around those up to the index `commit`.
     pub fn cells(&self, commit: u64) -> Vec<Cell> {
-        let cell = |entry: Entry| {
-            let mut cell = Cell::default();
-            cell.index = entry.index;
-            cell.term = entry.term;
-            cell.value = entry.to_string();
-            cell.committed = entry.index <= commit;
-            cell.durable = true;
-            cell
+        let cell = |entry: Entry| Cell {
+            index: entry.index,
+            term: entry.term,
+            value: entry.to_string(),
+            committed: entry.index <= commit,
+            durable: true,
+            ..Cell::default()
         };
         self.entries().map(cell).collect()
     }

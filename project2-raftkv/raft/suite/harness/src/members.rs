@@ -223,7 +223,7 @@ pub fn conf_state(
 
 /// Sorts the lists of a configuration, so that equal configurations compare as equal.
 #[must_use]
-pub fn sorted(mut conf: ConfState) -> ConfState {
+pub(crate) fn sorted(mut conf: ConfState) -> ConfState {
     for ids in
         [&mut conf.voters, &mut conf.learners, &mut conf.voters_outgoing, &mut conf.learners_next]
     {

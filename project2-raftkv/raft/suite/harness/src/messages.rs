@@ -4,9 +4,7 @@
 //! implementation of Raft may use fields that we do not know.
 
 use prost::Message as _;
-use proto::eraftpb::{
-    ConfState, Entry, HardState, Message, MessageType, Snapshot, SnapshotMetadata,
-};
+use proto::eraftpb::{ConfState, Entry, Message, MessageType, Snapshot, SnapshotMetadata};
 use serde_bytes::ByteBuf;
 use sim::failure::{Failure, Outcome};
 
@@ -112,11 +110,6 @@ pub fn entries(first: u64, terms: &[u64]) -> Vec<Entry> {
 /// Creates the configuration of a group of voters.
 pub fn voters(ids: &[u64]) -> ConfState {
     ConfState { voters: ids.to_vec(), ..Default::default() }
-}
-
-/// Creates a hard state.
-pub fn hard(term: u64, vote: u64, commit: u64) -> HardState {
-    HardState { term, vote, commit }
 }
 
 /// Creates a snapshot up to `index@term` of a group of `ids`.

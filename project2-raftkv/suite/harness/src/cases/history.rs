@@ -235,7 +235,7 @@ impl History {
     }
 
     /// Formats the result of the last call.
-    pub fn show_result(&self) -> String {
+    pub(crate) fn show_result(&self) -> String {
         let Round { sync, ready, apply, told, term, commit, persisted, applied, .. } = &self.round;
         let mut parts = vec![show(&self.round.sent)];
         if self.needs_write {

@@ -295,7 +295,7 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Returns the random number generator of this run.
-    pub fn rng(&mut self) -> &mut Rng {
+    pub(crate) fn rng(&mut self) -> &mut Rng {
         &mut self.run.rng
     }
 
@@ -326,7 +326,7 @@ impl<'w, 'a> Bench<'w, 'a> {
     }
 
     /// Starts the parts again on these files.
-    pub fn restart_on(&mut self, disks: [Vec<u8>; 2]) -> Outcome {
+    pub(crate) fn restart_on(&mut self, disks: [Vec<u8>; 2]) -> Outcome {
         self.link = self.run.start()?;
         self.reopen(disks)
     }

@@ -227,7 +227,7 @@ impl<'w, 'a> TestCluster<'w, 'a> {
         Ok(self.said(&end))
     }
 
-    pub fn said(&self, end: &CallEnd) -> CommandOutcome {
+    pub(crate) fn said(&self, end: &CallEnd) -> CommandOutcome {
         let answered = self.pd.borrow_mut().answered.take();
         match (end, answered) {
             (CallEnd::Status(status), _) if status.definite => {

@@ -45,7 +45,7 @@ impl Fake {
     }
 
     /// Kills a store. Each region that it led gets another leader.
-    pub fn kill(&mut self, store: u64) {
+    pub(crate) fn kill(&mut self, store: u64) {
         self.alive.remove(&store);
         for shape in self.regions.values_mut() {
             if shape.leader_store() != store {
@@ -119,7 +119,7 @@ impl Fake {
     ///
     /// # Errors
     /// A rule is broken, or the cluster never comes to rest.
-    pub fn settle(&mut self, pd: &mut Pd, calm: u32, most: u32) -> Outcome<u32> {
+    pub(crate) fn settle(&mut self, pd: &mut Pd, calm: u32, most: u32) -> Outcome<u32> {
         let mut quiet = 0;
         for second in 0..most {
             quiet = if self.second(pd)? == 0 { quiet + 1 } else { 0 };
@@ -162,7 +162,7 @@ impl Fake {
     }
 
     /// Returns the number of peers of each store, including empty ones.
-    pub fn peers(&self, stores: u64) -> BTreeMap<u64, usize> {
+    pub(crate) fn peers(&self, stores: u64) -> BTreeMap<u64, usize> {
         let mut all: BTreeMap<u64, usize> = (1..=stores).map(|store| (store, 0)).collect();
         for peer in self.regions.values().flat_map(|shape| &shape.peers) {
             *all.entry(peer.store_id).or_default() += 1;
@@ -184,7 +184,11 @@ impl Fake {
 ///
 /// # Errors
 /// No real group could survive the order.
-pub fn obey(shape: &mut Shape, order: &RegionHeartbeatResponse, alive: &BTreeSet<u64>) -> Outcome {
+pub(crate) fn obey(
+    shape: &mut Shape,
+    order: &RegionHeartbeatResponse,
+    alive: &BTreeSet<u64>,
+) -> Outcome {
     let deadly = |what: &str, shape: &Shape| {
         Err(Failure::broke(
             what,

@@ -48,7 +48,7 @@ impl Shape {
     }
 
     /// Creates the tail region on these stores.
-    pub fn tail(stores: &[u64]) -> Self {
+    pub(crate) fn tail(stores: &[u64]) -> Self {
         Shape { start: TAIL_START.to_vec(), size: 1, ..Shape::new(TAIL, "", "").at(2, 1) }
             .on(stores)
     }
@@ -82,7 +82,7 @@ impl Shape {
 
     /// Adds a learner.
     #[must_use]
-    pub fn with_learner(mut self, store_id: u64, id: u64) -> Self {
+    pub(crate) fn with_learner(mut self, store_id: u64, id: u64) -> Self {
         self.peers.push(Peer { id, store_id, role: PeerRole::Learner.into() });
         self
     }
@@ -95,11 +95,11 @@ impl Shape {
     }
 
     /// Returns the peer on a store.
-    pub fn peer_on(&self, store: u64) -> Option<Peer> {
+    pub(crate) fn peer_on(&self, store: u64) -> Option<Peer> {
         self.peers.iter().find(|peer| peer.store_id == store).copied()
     }
 
-    pub fn leader_store(&self) -> u64 {
+    pub(crate) fn leader_store(&self) -> u64 {
         if self.leader != 0 {
             return self.leader;
         }
@@ -138,7 +138,7 @@ impl Shape {
     }
 
     /// Returns the region's heartbeat.
-    pub fn beat(&self) -> RegionHeartbeatRequest {
+    pub(crate) fn beat(&self) -> RegionHeartbeatRequest {
         let down = |store: &u64| PeerStats { peer: self.peer_on(*store), down_seconds: 60 };
         RegionHeartbeatRequest {
             region: Some(self.region()),

@@ -169,7 +169,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Returns the random number generator of this run.
-    pub fn rng(&mut self) -> &mut Rng {
+    pub(crate) fn rng(&mut self) -> &mut Rng {
         &mut self.run.rng
     }
 
@@ -199,7 +199,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Kills the scheduler, replaces its disk by this copy, and starts it again.
-    pub fn restore(&mut self, copy: BTreeMap<Vec<u8>, Vec<u8>>) -> Outcome {
+    pub(crate) fn restore(&mut self, copy: BTreeMap<Vec<u8>, Vec<u8>>) -> Outcome {
         self.unsynced.clear();
         self.disk = copy;
         self.crash()
@@ -261,7 +261,10 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Sends a request that may be refused with a gRPC status.
-    pub fn try_call<Q: Call>(&mut self, mut request: Q) -> Outcome<Result<Q::Response, String>> {
+    pub(crate) fn try_call<Q: Call>(
+        &mut self,
+        mut request: Q,
+    ) -> Outcome<Result<Q::Response, String>> {
         request.with_header(RequestHeader { cluster_id: self.cluster, sender_id: 0 });
         let mut answers = self.calls(vec![(Q::METHOD, request.encode_to_vec())])?;
         match answers.pop() {
@@ -344,12 +347,12 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Asks for the region with this key.
-    pub fn get_region(&mut self, key: &[u8]) -> Outcome<GetRegionResponse> {
+    pub(crate) fn get_region(&mut self, key: &[u8]) -> Outcome<GetRegionResponse> {
         self.find("GetRegion", key)
     }
 
     /// Asks for the region to the left of the one with this key.
-    pub fn get_prev_region(&mut self, key: &[u8]) -> Outcome<GetRegionResponse> {
+    pub(crate) fn get_prev_region(&mut self, key: &[u8]) -> Outcome<GetRegionResponse> {
         self.find("GetPrevRegion", key)
     }
 
@@ -363,12 +366,12 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Asks for the region with this id. The response has no region if there is none.
-    pub fn by_id(&mut self, region_id: u64) -> Outcome<GetRegionResponse> {
+    pub(crate) fn by_id(&mut self, region_id: u64) -> Outcome<GetRegionResponse> {
         self.call(GetRegionByIdRequest { region_id, ..Default::default() })
     }
 
     /// Sends these region heartbeats, and returns each one's error or `None`.
-    pub fn beats(
+    pub(crate) fn beats(
         &mut self,
         beats: Vec<RegionHeartbeatRequest>,
     ) -> Outcome<Vec<Option<pdpb::Error>>> {
@@ -392,7 +395,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     ///
     /// # Errors
     /// As [`Pd::start`], or the heartbeat was refused.
-    pub fn beat(&mut self, region: &Shape) -> Outcome {
+    pub(crate) fn beat(&mut self, region: &Shape) -> Outcome {
         match self.beats(vec![region.beat()])?.pop().flatten() {
             None => {
                 match &mut self.overview {
@@ -465,7 +468,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     ///
     /// # Errors
     /// As [`Pd::start`], or the scheduler still allocates no ids after a minute.
-    pub fn wait_for_ids(&mut self, stores: &[u64]) -> Outcome {
+    pub(crate) fn wait_for_ids(&mut self, stores: &[u64]) -> Outcome {
         for _ in 0..60 {
             self.store_beats(stores)?;
             self.wait(1_000)?;
@@ -482,7 +485,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     }
 
     /// Advances both clocks and lets the scheduler tick.
-    pub fn wait(&mut self, millis: u64) -> Outcome {
+    pub(crate) fn wait(&mut self, millis: u64) -> Outcome {
         self.now.uptime += millis;
         self.now.wall += millis;
         self.say(Input::Tick(self.now)).map(drop)
@@ -501,7 +504,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     ///
     /// # Errors
     /// As [`Pd::start`], or the request was refused.
-    pub fn remove_store(&mut self, store: u64) -> Outcome {
+    pub(crate) fn remove_store(&mut self, store: u64) -> Outcome {
         match self.say(Input::RemoveStore(store, self.now))?.pop() {
             Some(Effect::Planned(Ok(()))) => Ok(()),
             other => Err(nonsense(&format!("{other:?}"))),
@@ -561,7 +564,7 @@ fn decode<R: Message + Default>(bytes: &[u8]) -> Outcome<R> {
 }
 
 /// Returns the failure for an answer that breaks the protocol.
-pub fn nonsense(what: &str) -> Failure {
+pub(crate) fn nonsense(what: &str) -> Failure {
     Failure::Ended { how: format!("the scheduler sent an invalid answer: {what}") }
 }
 

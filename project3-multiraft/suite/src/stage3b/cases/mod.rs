@@ -91,8 +91,8 @@ pub(super) fn tests() -> Vec<Test<Cluster>> {
 
 /// Returns two regions with no other member: one ends at `end_of_left`, and one begins at "z".
 ///
-/// Their `EpochNotMatch` shows the store's map between them. There is one on each side, because
-/// the `route.rs` of an older checkpoint names the region on the right.
+/// Their `EpochNotMatch` shows the store's map between them. There is one on each side, so
+/// that the error may name either neighbour.
 fn neighbours(slot: Slot, end_of_left: &'static str) -> [Region; 2] {
     [slot.region(5, ["0", end_of_left], &[ME]), slot.region(6, ["z", "zz"], &[ME])]
 }

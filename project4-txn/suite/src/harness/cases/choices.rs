@@ -21,7 +21,7 @@ impl Choices<'_> {
         values[self.index(values.len())]
     }
 
-    pub fn flag(&mut self) -> bool {
+    pub(crate) fn flag(&mut self) -> bool {
         self.index(2) == 1
     }
 

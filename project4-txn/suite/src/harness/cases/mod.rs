@@ -58,15 +58,15 @@ pub(crate) struct Call<Q: Responds> {
 
 impl<Q: Responds> Call<Q> {
     /// Returns the state of [`keys::KEY`] before and after the call.
-    pub fn key(&self) -> (&Key, &Key) {
+    pub(crate) fn key(&self) -> (&Key, &Key) {
         (self.before.at(keys::KEY), self.after.at(keys::KEY))
     }
 
-    pub fn changes_nothing(&self) -> bool {
+    pub(crate) fn changes_nothing(&self) -> bool {
         self.changes_only(&[] as &[&[u8]])
     }
 
-    pub fn changes_only(&self, named: &[impl AsRef<[u8]>]) -> bool {
+    pub(crate) fn changes_only(&self, named: &[impl AsRef<[u8]>]) -> bool {
         let is_named = |name: &[u8]| named.iter().any(|key| key.as_ref() == name);
         let mut names = self.before.names().chain(self.after.names());
         names.all(|name| is_named(name) || self.before.at(name) == self.after.at(name))
@@ -74,7 +74,7 @@ impl<Q: Responds> Call<Q> {
 
     /// Returns whether all of these keys keep a rule, or `None` if it applies to none. The rule
     /// gets a key's name, and its state before and after the call.
-    pub fn all_keys(
+    pub(crate) fn all_keys(
         &self,
         names: &[impl AsRef<[u8]>],
         rule: impl Fn(&[u8], &Key, &Key) -> Option<bool>,

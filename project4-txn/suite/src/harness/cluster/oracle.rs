@@ -69,7 +69,7 @@ impl Oracle {
 
     /// Lets the safe point advance, so that stores collect garbage.
     #[must_use]
-    pub fn collecting(self) -> Self {
+    pub(crate) fn collecting(self) -> Self {
         Oracle { collects: true, ..self }
     }
 

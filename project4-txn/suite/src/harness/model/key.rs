@@ -45,7 +45,7 @@ impl Key {
         self.lock.as_ref().filter(|lock| lock.start != start)
     }
 
-    pub fn owned_by(&self, start: Ts) -> bool {
+    pub(crate) fn owned_by(&self, start: Ts) -> bool {
         self.own_lock(start).is_some()
     }
 
@@ -56,7 +56,7 @@ impl Key {
     }
 
     /// Returns true if the transaction has a commit or a rollback here.
-    pub fn has_record(&self, start: Ts) -> bool {
+    pub(crate) fn has_record(&self, start: Ts) -> bool {
         self.own_commit(start).is_some() || self.dead.contains(&start)
     }
 
@@ -82,7 +82,7 @@ impl Key {
     }
 
     /// Rolls back a transaction that has not committed.
-    pub fn kill(&mut self, start: Ts) {
+    pub(crate) fn kill(&mut self, start: Ts) {
         self.lock.take_if(|lock| lock.start == start);
         self.values.remove(&start);
         self.dead.insert(start);

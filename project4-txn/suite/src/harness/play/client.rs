@@ -74,7 +74,11 @@ impl Client {
     }
 
     /// Makes a move, and returns its answer. Returns `None` if the words are not a move.
-    pub fn play(&mut self, shared: &mut Shared, words: &[&str]) -> Result<Option<String>, Stop> {
+    pub(crate) fn play(
+        &mut self,
+        shared: &mut Shared,
+        words: &[&str],
+    ) -> Result<Option<String>, Stop> {
         if let Some(obstacle) = self.obstacle(words) {
             return Err(obstacle.stop(&self.name, words));
         }

@@ -17,13 +17,11 @@ pub mod model;
 pub mod moves;
 
 use std::collections::BTreeSet;
-use std::process::ExitCode;
 
 use sim::failure::Outcome;
 use sim::harness::Run;
-use sim::link::{InProcess, Launch};
-use sim::play::{self, Board, Game, Played, Request, Stop, Watch, process, replay};
-use sim::seam::Subject;
+use sim::link::Launch;
+use sim::play::{self, Board, Game, Played, Request, Stop, Watch, replay};
 
 use crate::harness::protocol::Txn;
 use crate::harness::rows::{Row, Ts, text};
@@ -95,11 +93,6 @@ pub fn play(launch: &dyn Launch<Txn>, request: &Request, watch: &mut dyn Watch) 
     let mut run = if request.trace { run.thorough() } else { run };
     let played = replay(&request.script, watch, || Transactions::new(&mut run));
     played.with_trace(run.findings().trace.clone())
-}
-
-/// Answers `--play DIR` with the store that `subject` creates, if those are the program's arguments.
-pub fn answer_if_asked<S: Subject<Txn> + 'static>(subject: fn() -> S) -> Option<ExitCode> {
-    process::answer_if_asked(&|request, watch| play(&InProcess(subject), request, watch))
 }
 
 impl Game for Transactions<'_, '_> {

@@ -52,7 +52,7 @@ pub fn show(pairs: &Pairs) -> String {
 }
 
 /// Formats a decision.
-pub fn decision(commit: Ts) -> String {
+pub(crate) fn decision(commit: Ts) -> String {
     if commit == 0 { "rolled back".into() } else { format!("committed at {commit}") }
 }
 
@@ -75,7 +75,12 @@ impl Model {
     }
 
     /// Records that the store has committed a primary.
-    pub fn on_commit(&mut self, start: Ts, commit: Ts, changes: &[(String, Change)]) -> Outcome {
+    pub(crate) fn on_commit(
+        &mut self,
+        start: Ts,
+        commit: Ts,
+        changes: &[(String, Change)],
+    ) -> Outcome {
         self.decisions.entry(start).or_insert(commit);
         self.on_decision(start, commit)?;
         for (key, change) in changes {

@@ -46,7 +46,7 @@ pub struct Sent {
 
 impl Sent {
     /// The region, epoch and peer that the request names.
-    pub fn context(&self) -> Context {
+    pub(crate) fn context(&self) -> Context {
         let context = match &self.asked {
             StoreRequest::BatchGet(r) => &r.context,
             StoreRequest::Prewrite(r) => &r.context,
@@ -145,7 +145,7 @@ fn region(id: u64, start: &[u8], end: &[u8], store: u64) -> (Region, Peer) {
 
 /// Returns the memcomparable encoding of a key. This is a second implementation, independent of the
 /// student's.
-pub fn position(key: &[u8]) -> Vec<u8> {
+pub(crate) fn position(key: &[u8]) -> Vec<u8> {
     let mut encoded = Vec::new();
     for at in 0..=key.len() / 8 {
         let group = &key[at * 8..key.len().min((at + 1) * 8)];
@@ -217,7 +217,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
     }
 
     /// The last timestamp that was handed out.
-    pub fn last_ts(&self) -> u64 {
+    pub(crate) fn last_ts(&self) -> u64 {
         self.last_ts
     }
 
@@ -299,7 +299,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
     }
 
     /// Takes the requests that were sent since the last call, in the order of their stores.
-    pub fn sent(&mut self) -> Vec<Sent> {
+    pub(crate) fn sent(&mut self) -> Vec<Sent> {
         let mut sent = std::mem::take(&mut self.sent);
         sent.sort_by_key(|sent| (sent.store, sent.id));
         sent
@@ -316,7 +316,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
     }
 
     /// Passes if no request was sent since the last call.
-    pub fn silent(&mut self, what: &str) -> Verdict {
+    pub(crate) fn silent(&mut self, what: &str) -> Verdict {
         let sent = self.sent();
         if sent.is_empty() { Ok(()) } else { Err(wrong(what, "nothing is sent", show(&sent))) }
     }
@@ -327,7 +327,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
     }
 
     /// Answers a request with a region error.
-    pub fn refuse(&mut self, to: &Sent, error: errorpb::Error) -> Verdict {
+    pub(crate) fn refuse(&mut self, to: &Sent, error: errorpb::Error) -> Verdict {
         // Every response has its region error in field 1.
         let response =
             proto::kvrpcpb::CommitResponse { region_error: Some(error), ..Default::default() };
@@ -335,7 +335,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
     }
 
     /// Tells the client that a request will get no answer.
-    pub fn lose(&mut self, to: &Sent) -> Verdict {
+    pub(crate) fn lose(&mut self, to: &Sent) -> Verdict {
         self.say(What::Nothing(to.id))
     }
 
@@ -346,7 +346,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
     }
 
     /// Advances the clock until the client needs a tick.
-    pub fn wait(&mut self, what: &str) -> Verdict {
+    pub(crate) fn wait(&mut self, what: &str) -> Verdict {
         match self.wakes_at {
             Some(at) => {
                 self.now = self.now.max(at);
@@ -362,7 +362,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
     }
 
     /// Passes if the last call has finished with this result.
-    pub fn expect(&mut self, what: &str, outcome: &Outcome) -> Verdict {
+    pub(crate) fn expect(&mut self, what: &str, outcome: &Outcome) -> Verdict {
         match self.done() {
             Some(done) if done == *outcome => Ok(()),
             Some(other) => Err(wrong(what, outcome.brief(), other.brief())),
@@ -371,7 +371,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
     }
 
     /// Passes if the last call has not finished.
-    pub fn expect_open(&mut self, what: &str) -> Verdict {
+    pub(crate) fn expect_open(&mut self, what: &str) -> Verdict {
         match self.done() {
             None => Ok(()),
             Some(outcome) => Err(wrong(what, "the call goes on", outcome.brief())),
@@ -380,7 +380,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
 
     /// Begins a transaction, writes these keys and starts the commit. Returns the start timestamp
     /// and the prewrites.
-    pub fn committing(&mut self, keys: &[&[u8]]) -> Verdict<(u64, Vec<Sent>)> {
+    pub(crate) fn committing(&mut self, keys: &[&[u8]]) -> Verdict<(u64, Vec<Sent>)> {
         let start = self.begin()?;
         self.put(keys)?;
         self.say(What::Commit)?;

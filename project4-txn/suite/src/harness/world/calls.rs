@@ -118,7 +118,10 @@ impl Store<'_, '_> {
     ///
     /// # Errors
     /// As [`Store::in_memory`](super::Store::in_memory), and if the call waits.
-    pub fn try_call<Q: Responds>(&mut self, request: &Q) -> Outcome<Result<Q::Response, Trouble>> {
+    pub(crate) fn try_call<Q: Responds>(
+        &mut self,
+        request: &Q,
+    ) -> Outcome<Result<Q::Response, Trouble>> {
         // Only a failure needs the text form, which is slow for long values.
         let call =
             Call { method: Q::METHOD, request: request.encode_to_vec(), text: String::new() };
@@ -147,7 +150,10 @@ impl Store<'_, '_> {
     ///
     /// # Errors
     /// As [`Store::in_memory`](super::Store::in_memory), and if the answer is a gRPC status.
-    pub fn poll<R: Message + Default>(&mut self, pending: &Pending<R>) -> Outcome<Option<R>> {
+    pub(crate) fn poll<R: Message + Default>(
+        &mut self,
+        pending: &Pending<R>,
+    ) -> Outcome<Option<R>> {
         match self.answer(pending.number)? {
             None => Ok(None),
             Some(Ok(response)) => Ok(Some(response)),
@@ -161,7 +167,7 @@ impl Store<'_, '_> {
 
     /// Starts several calls at the same instant, in an order that follows from the seed. Returns
     /// their encoded responses in the order of `calls`. Every call must be answered.
-    pub fn race(&mut self, calls: Vec<Call>) -> Outcome<Vec<Raced>> {
+    pub(crate) fn race(&mut self, calls: Vec<Call>) -> Outcome<Vec<Raced>> {
         let numbers = self.begin(calls.clone())?;
         numbers
             .into_iter()

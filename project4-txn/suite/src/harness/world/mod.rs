@@ -67,12 +67,12 @@ impl<'w, 'a> Store<'w, 'a> {
     /// # Errors
     /// If the store does not start, panics or sends an unexpected answer. The same holds for
     /// all methods of this type.
-    pub fn in_memory(run: &'w mut World<'a>) -> Outcome<Self> {
+    pub(crate) fn in_memory(run: &'w mut World<'a>) -> Outcome<Self> {
         Self::start(run, Backend::Memory)
     }
 
     /// Starts a store on an empty simulated disk.
-    pub fn on_disk(run: &'w mut World<'a>) -> Outcome<Self> {
+    pub(crate) fn on_disk(run: &'w mut World<'a>) -> Outcome<Self> {
         Self::start(run, Backend::Disk)
     }
 
@@ -104,26 +104,26 @@ impl<'w, 'a> Store<'w, 'a> {
     }
 
     /// The random number generator of this run.
-    pub fn rng(&mut self) -> &mut Rng {
+    pub(crate) fn rng(&mut self) -> &mut Rng {
         &mut self.run.rng
     }
 
     /// Replaces the store with an empty one that uses a different order of concurrent handlers.
-    pub fn anew(&mut self) -> Outcome {
+    pub(crate) fn anew(&mut self) -> Outcome {
         self.disk = DiskImage::default();
         self.recorder.begins();
         self.open(Vec::new())
     }
 
     /// Replaces the store with one that holds these rows.
-    pub fn reload(&mut self, rows: &[Row]) -> Outcome {
+    pub(crate) fn reload(&mut self, rows: &[Row]) -> Outcome {
         self.anew()?;
         self.load(rows.iter().cloned())
     }
 
     /// Makes the store act as the leader of one of many regions (see [`Input::Sync`]). Returns the
     /// context that requests need from now on.
-    pub fn become_replica(&mut self) -> Outcome<Context> {
+    pub(crate) fn become_replica(&mut self) -> Outcome<Context> {
         self.set_term(5)?;
         self.sync(7, 1, 1)?;
         Ok(region_context(7))
@@ -234,12 +234,12 @@ impl<'w, 'a> Store<'w, 'a> {
     }
 
     /// Sets the storage's term.
-    pub fn set_term(&mut self, term: u64) -> Outcome {
+    pub(crate) fn set_term(&mut self, term: u64) -> Outcome {
         self.done(Input::SetTerm(term))
     }
 
     /// Makes the storage fail once.
-    pub fn fail_once(&mut self, fault: Fault) -> Outcome {
+    pub(crate) fn fail_once(&mut self, fault: Fault) -> Outcome {
         self.done(Input::Fail(fault))
     }
 
@@ -249,12 +249,12 @@ impl<'w, 'a> Store<'w, 'a> {
     }
 
     /// Tells the store that it has begun to lead `region`.
-    pub fn unsync(&mut self, region: u64, leadership: u64) -> Outcome {
+    pub(crate) fn unsync(&mut self, region: u64, leadership: u64) -> Outcome {
         self.done(Input::Unsync { region, leadership })
     }
 
     /// Tells the store that the timestamp oracle has handed out `ts` since `leadership` began.
-    pub fn sync(&mut self, region: u64, leadership: u64, ts: u64) -> Outcome {
+    pub(crate) fn sync(&mut self, region: u64, leadership: u64, ts: u64) -> Outcome {
         self.done(Input::Sync { region, leadership, ts })
     }
 
@@ -332,7 +332,7 @@ impl<'w, 'a> Store<'w, 'a> {
     }
 
     /// The number of calls that wait.
-    pub fn waiting(&self) -> u32 {
+    pub(crate) fn waiting(&self) -> u32 {
         self.waiting
     }
 

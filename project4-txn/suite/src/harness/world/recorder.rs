@@ -40,7 +40,7 @@ impl Recorder {
         self.on
     }
 
-    pub fn into_trace(self) -> Trace {
+    pub(crate) fn into_trace(self) -> Trace {
         self.trace
     }
 
@@ -84,7 +84,7 @@ impl Recorder {
         self.line(Event::Call { op, client, n: 1, txn, text, key });
     }
 
-    pub fn is_told(&mut self, number: u64, answer: &Result<impl AsRef<[u8]>, Trouble>) {
+    pub(crate) fn is_told(&mut self, number: u64, answer: &Result<impl AsRef<[u8]>, Trouble>) {
         self.trace.mix(&[number], answer.as_ref().map_or(&[], |bytes| bytes.as_ref()));
         let Some(method) = self.calls.remove(&number) else { return };
         let (how, text) = match answer {
@@ -173,7 +173,7 @@ pub struct RequestSummary {
 }
 
 /// Describes a request.
-pub fn asked(method: &str, bytes: &[u8]) -> RequestSummary {
+pub(crate) fn asked(method: &str, bytes: &[u8]) -> RequestSummary {
     // The test itself encoded the request, so it can be decoded.
     fn read<M: Message + Default>(bytes: &[u8]) -> M {
         M::decode(bytes).unwrap_or_default()

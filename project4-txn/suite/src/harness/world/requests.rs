@@ -45,7 +45,7 @@ pub fn put(key: &[u8], value: &[u8]) -> Mutation {
 }
 
 /// A mutation that deletes a key.
-pub fn delete(key: &[u8]) -> Mutation {
+pub(crate) fn delete(key: &[u8]) -> Mutation {
     mutation(Op::Del, key, b"")
 }
 
@@ -153,12 +153,12 @@ pub fn committed(key: &[u8], start: Ts, commit: Ts, value: &[u8]) -> Row {
 }
 
 /// The row of a committed deletion.
-pub fn deleted(key: &[u8], start: Ts, commit: Ts) -> Row {
+pub(crate) fn deleted(key: &[u8], start: Ts, commit: Ts) -> Row {
     Row::Write(key.to_vec(), commit, Write::new(Kind::Delete, start))
 }
 
 /// The row of a rollback.
-pub fn rolled_back(key: &[u8], start: Ts) -> Row {
+pub(crate) fn rolled_back(key: &[u8], start: Ts) -> Row {
     Row::Write(key.to_vec(), start, Write::new(Kind::Rollback, start))
 }
 

@@ -28,7 +28,7 @@ pub struct Commits {
 
 impl Commits {
     /// Returns the highest index that any node knows to be committed.
-    pub fn highest(&self) -> u64 {
+    pub(crate) fn highest(&self) -> u64 {
         self.history.highest()
     }
 

@@ -40,7 +40,7 @@ impl Groups {
 
     /// Returns whether this node was a member earlier and is not a member after the change at
     /// `index`.
-    pub fn removed(&self, id: u64, index: u64) -> bool {
+    pub(crate) fn removed(&self, id: u64, index: u64) -> bool {
         let mut until = self.confs.history().range(..=index).map(|(_, (conf, _))| conf).rev();
         let Some(last) = until.next() else { return false };
         let was = self.first.contains(&id) || until.any(|conf| members::has(conf, id));
@@ -48,7 +48,7 @@ impl Groups {
     }
 
     /// Returns the index of the last change that any node has applied, or 0.
-    pub fn last_change(&self) -> u64 {
+    pub(crate) fn last_change(&self) -> u64 {
         self.confs.history().keys().next_back().copied().unwrap_or(0)
     }
 

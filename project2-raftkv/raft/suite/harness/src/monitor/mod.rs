@@ -70,7 +70,7 @@ impl Monitors {
     ///
     /// # Errors
     /// A rule is broken. This also applies to the functions below.
-    pub fn on_status(&mut self, when: When, id: u64, status: &Status) -> Outcome {
+    pub(crate) fn on_status(&mut self, when: When, id: u64, status: &Status) -> Outcome {
         self.votes.on_status(when, id, status)
     }
 
@@ -107,7 +107,7 @@ impl Monitors {
     }
 
     /// Checks a node after it has applied entries, which may contain membership changes.
-    pub fn on_applied(&mut self, when: When, node: &Node<'_>) -> Outcome {
+    pub(crate) fn on_applied(&mut self, when: When, node: &Node<'_>) -> Outcome {
         self.groups.on_applied(when, node)
     }
 

@@ -23,12 +23,9 @@ pub mod group;
 pub mod moves;
 mod obstacles;
 
-use std::process::ExitCode;
-
 use sim::harness::Run;
-use sim::link::{InProcess, Launch};
-use sim::play::{Played, Request, Watch, process, replay};
-use sim::seam::Subject;
+use sim::link::Launch;
+use sim::play::{Played, Request, Watch, replay};
 
 use crate::protocol::RaftNode;
 use crate::world::Lab;
@@ -52,9 +49,4 @@ pub fn play(launch: &dyn Launch<RaftNode>, request: &Request, watch: &mut dyn Wa
     }
     let found = explore::Search { launch, stage, watch }.run(&played.steps, request);
     found.map_or(played, |script| once(&script, watch))
-}
-
-/// Answers `--play DIR` with the nodes that `subject` creates, if those are the program's arguments.
-pub fn answer_if_asked<S: Subject<RaftNode> + 'static>(subject: fn() -> S) -> Option<ExitCode> {
-    process::answer_if_asked(&|request, watch| play(&InProcess(subject), request, watch))
 }

@@ -216,7 +216,7 @@ impl Move {
     }
 
     /// Returns the nodes that the move names.
-    pub fn nodes(&self) -> Vec<u64> {
+    pub(crate) fn nodes(&self) -> Vec<u64> {
         match self {
             Move::Set(Setting::Log(id, _)) | Move::At(id, _) | Move::Propose(id, _) => vec![*id],
             Move::Message(_, pick) => vec![pick.from, pick.to],

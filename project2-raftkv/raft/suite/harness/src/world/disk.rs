@@ -137,7 +137,7 @@ impl Disk {
     }
 
     /// Returns the number of Readys in the queue.
-    pub fn waiting(&self) -> usize {
+    pub(crate) fn waiting(&self) -> usize {
         self.queue.len()
     }
 
@@ -162,7 +162,7 @@ impl Disk {
     }
 
     /// Makes Ready `number` and all earlier ones durable.
-    pub fn persist(&mut self, number: u64) {
+    pub(crate) fn persist(&mut self, number: u64) {
         while self.queue.front().is_some_and(|(first, _)| *first <= number) {
             if let Some((_, write)) = self.queue.pop_front() {
                 self.durable.write(&write);

@@ -166,7 +166,7 @@ impl<'w> Lab<'w> {
     }
 
     /// Returns a separate random number generator for the part called `name`.
-    pub fn rng(&self, name: &str) -> Rng {
+    pub(crate) fn rng(&self, name: &str) -> Rng {
         Rng::fork(self.seed, name)
     }
 
@@ -177,7 +177,7 @@ impl<'w> Lab<'w> {
     }
 
     /// Sets the virtual time for failure texts, in hundredths of a tick.
-    pub fn set_clock(&self, now: u64) {
+    pub(crate) fn set_clock(&self, now: u64) {
         self.clock.set(Some(now));
     }
 

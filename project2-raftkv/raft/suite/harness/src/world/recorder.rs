@@ -54,7 +54,7 @@ impl Recorder {
         self.on
     }
 
-    pub fn into_trace(self) -> Trace {
+    pub(crate) fn into_trace(self) -> Trace {
         self.trace
     }
 
@@ -96,7 +96,7 @@ impl Recorder {
         self.line(now, Event::Open { n, life });
     }
 
-    pub fn dies(&mut self, now: Option<u64>, n: u64, waiting: usize) {
+    pub(crate) fn dies(&mut self, now: Option<u64>, n: u64, waiting: usize) {
         let lost = match waiting {
             0 => Vec::new(),
             one => vec![format!("{one} Readys that were not durable")],
@@ -130,7 +130,7 @@ impl Recorder {
         self.line(now, event);
     }
 
-    pub fn arrives(&mut self, now: Option<u64>, n: u64, packet: &Packet) {
+    pub(crate) fn arrives(&mut self, now: Option<u64>, n: u64, packet: &Packet) {
         let mut packet = packet.clone();
         if packet.number == 0 {
             // The test plays a peer that does not exist.
@@ -146,7 +146,7 @@ impl Recorder {
     }
 
     /// Records that only the entries `kept` of an append will arrive.
-    pub fn shortened(&mut self, packet: &Packet, kept: &[Entry]) {
+    pub(crate) fn shortened(&mut self, packet: &Packet, kept: &[Entry]) {
         let mut removed = packet.msg.entries.clone();
         removed.retain(|entry| !kept.contains(entry));
         if !removed.is_empty() {
@@ -160,7 +160,7 @@ impl Recorder {
         self.line(now, Event::Exchange { n, input: text, effects: Vec::new() });
     }
 
-    pub fn doubled(&mut self, now: Option<u64>, packet: &Packet) {
+    pub(crate) fn doubled(&mut self, now: Option<u64>, packet: &Packet) {
         self.line(now, Event::Duplicate { id: packet.number });
     }
 
@@ -169,7 +169,7 @@ impl Recorder {
     }
 
     /// Records broken links. They stay broken until the next call, or until [`Recorder::heals`].
-    pub fn cuts(&mut self, now: Option<u64>, cuts: &BTreeSet<(u64, u64)>) {
+    pub(crate) fn cuts(&mut self, now: Option<u64>, cuts: &BTreeSet<(u64, u64)>) {
         self.heals(now);
         if cuts.is_empty() {
             return;
@@ -201,7 +201,7 @@ impl Recorder {
         self.line(now, Event::Fault { fault, text, nodes: struck, cuts });
     }
 
-    pub fn heals(&mut self, now: Option<u64>) {
+    pub(crate) fn heals(&mut self, now: Option<u64>) {
         if let Some(fault) = self.open.take() {
             self.line(now, Event::Heal { fault });
         }

@@ -44,7 +44,7 @@ impl Blame {
     }
 
     /// Makes this message the only suspect.
-    pub fn deliver(&mut self, packet: &Packet) {
+    pub(crate) fn deliver(&mut self, packet: &Packet) {
         let (to, at) = (packet.msg.to, self.deliveries.len());
         self.deliveries.push(Delivery { to, bytes: packet.bytes.clone(), changed: false });
         (self.node, self.suspects) = (Some(to), at..at + 1);
@@ -58,18 +58,18 @@ impl Blame {
     }
 
     /// Suspects all messages since the node's last Readys.
-    pub fn gather(&mut self, id: u64) {
+    pub(crate) fn gather(&mut self, id: u64) {
         let end = self.deliveries.len();
         (self.node, self.suspects) = (Some(id), self.rested.insert(id, end).unwrap_or(0)..end);
     }
 
     /// Keeps the current suspects until this Ready is durable.
-    pub fn taken(&mut self, id: u64, number: u64) {
+    pub(crate) fn taken(&mut self, id: u64, number: u64) {
         self.readys.insert((id, number), self.suspects.clone());
     }
 
     /// Suspects the messages that led to this Ready.
-    pub fn persisted(&mut self, id: u64, number: u64) {
+    pub(crate) fn persisted(&mut self, id: u64, number: u64) {
         (self.node, self.suspects) = (Some(id), self.readys.remove(&(id, number)).unwrap_or(0..0));
     }
 
