@@ -179,6 +179,8 @@ readme.gitignore() { # Students commit all files, and a new playground writes 50
 # The first tier's share of `tests.others`. Naming targets keeps its packages, and so its builds.
 quick.units() { other_tests --lib --bins; }
 quick.simulations() { other_tests --test={accidents,book,catch_up,clients,failure_texts,repairs,stories,traces}; }
+quick.author() { other_tests --test author; }
+quick.documented() { other_tests --test={class,main,play} -- documented::; }
 quick.bank() { other_tests --test main -- a_bank_under_kill_9_and_splits; }
 quick.released() { other_tests --test main -- cluster::released; }
 

@@ -83,6 +83,7 @@ jobs:
           cargo grade >first.log || [ $? -eq 1 ]
           grep 'cargo grade hint' first.log
       - run: cargo test
+      - run: cargo test -p author
 
   # New lints and warnings show up here before they reach a student.
   newest-rust:

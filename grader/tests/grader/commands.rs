@@ -3,12 +3,6 @@
 use crate::support::{Course, ran, scratch};
 
 #[test]
-fn help_is_short_and_complete() {
-    let course = Course::toy("help");
-    insta::assert_snapshot!(course.grade(&["--help"]).ends(0).out);
-}
-
-#[test]
 fn the_list_shows_holes_and_the_tests_that_wait_for_them() {
     let course = Course::toy_starter("list");
     insta::assert_snapshot!(course.grade(&["list"]).ends(0).out);

@@ -8,6 +8,7 @@ mod support;
 mod bases;
 mod cases;
 mod checkpoints;
+mod documented;
 mod encodings;
 mod exam;
 mod folders;

@@ -3,6 +3,9 @@
 //! A shell gets each line. Only `cargo run -p PACKAGE --` is replaced, by the program that cargo
 //! has already built. The examples have fixed ports, and no other test uses those.
 
+#[path = "../../../tests/grader/support/help.rs"]
+pub mod collected;
+
 use std::path::Path;
 use std::process::Command;
 
@@ -10,7 +13,7 @@ use interop::binary;
 use interop::process::Process;
 use interop::wait::block_until;
 
-const PROGRAMS: [(&str, &str); 5] = [
+pub const PROGRAMS: [(&str, &str); 5] = [
     ("standalone", "standalone"),
     ("raftkv", "raftkv"),
     ("multiraft", "multiraft-scheduler"),
@@ -25,16 +28,11 @@ const CARGO: &str = r#"cargo() {
 }"#;
 
 /// Returns the indented lines of the description, for a command and for all its subcommands.
-fn examples(program: &Path, words: &[&str]) -> Vec<String> {
-    let help = Command::new(program).args(words).arg("--help").output().expect("it runs");
-    let help = String::from_utf8(help.stdout).expect("it is text");
-    let (description, rest) = help.split_once("Usage:").expect("clap prints it");
-    let indented = description.lines().filter(|line| line.starts_with(' '));
-    let mut found: Vec<String> = indented.map(str::to_owned).collect();
-    let commands = rest.split_once("\nCommands:\n").map_or("", |(_, list)| list);
-    for line in commands.lines().take_while(|line| !line.is_empty()) {
-        let name = line.split_whitespace().next().filter(|name| *name != "help");
-        found.extend(name.into_iter().flat_map(|n| examples(program, &[words, &[n]].concat())));
+fn examples(program: &Path) -> Vec<String> {
+    let mut found = Vec::new();
+    for help in collected::texts(&|| Command::new(program), &[]) {
+        let (description, _) = help.split_once("Usage:").expect("clap prints it");
+        found.extend(description.lines().filter(|line| line.starts_with(' ')).map(str::to_owned));
     }
     found
 }
@@ -42,7 +40,7 @@ fn examples(program: &Path, words: &[&str]) -> Vec<String> {
 #[test]
 fn the_examples_in_help_texts_run_as_they_are_printed() {
     let programs = PROGRAMS.map(|(package, name)| binary::build_of(package, name));
-    let lines: Vec<String> = programs.iter().flat_map(|program| examples(program, &[])).collect();
+    let lines: Vec<String> = programs.iter().flat_map(|program| examples(program)).collect();
     assert!(!lines.is_empty(), "`raftkv --help` has examples, but none was found");
     let folder = tempfile::tempdir().expect("there is room");
     let mut servers = Vec::new();

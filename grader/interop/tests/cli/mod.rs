@@ -2,6 +2,7 @@
 
 mod builds;
 mod certificates;
+mod documented;
 pub(crate) mod help;
 pub(crate) mod playground;
 mod settings;

@@ -11,6 +11,7 @@ mod skip;
 mod book;
 mod changes;
 mod chinese;
+mod documented;
 mod exam;
 mod front;
 mod hints;

@@ -2,6 +2,7 @@
 //! `grade`. The tests of the crate `author` use them, too, with their own program.
 
 mod folders;
+pub mod help;
 mod real;
 mod solving;
 pub mod steps;
