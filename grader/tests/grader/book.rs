@@ -24,16 +24,19 @@ use grader::model::tree;
 use grader::model::workspace::Workspace;
 
 /// The crates that the book mentions, with the folders of their sources.
-const CRATES: [(&str, &str); 15] = [
+const CRATES: [(&str, &str); 18] = [
     ("warmup", "project1-standalone/warmup/src"),
     ("standalone", "project1-standalone/src"),
     ("standalone_suite", "project1-standalone/suite/src"),
     ("proto", "project1-standalone/proto"),
     ("raftcore", "project2-raftkv/raft/src"),
+    ("raft_harness", "project2-raftkv/raft/suite/harness/src"),
     ("raft_suite", "project2-raftkv/raft/suite/src"),
     ("raftkv", "project2-raftkv/src"),
+    ("raftkv_harness", "project2-raftkv/suite/harness/src"),
     ("raftkv_suite", "project2-raftkv/suite/src"),
     ("multiraft", "project3-multiraft/src"),
+    ("multiraft_harness", "project3-multiraft/suite/harness/src"),
     ("multiraft_suite", "project3-multiraft/suite/src"),
     ("txn", "project4-txn/src"),
     ("txn_suite", "project4-txn/suite/src"),

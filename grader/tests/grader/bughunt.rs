@@ -122,7 +122,11 @@ fn a_starter_hunts_in_a_checkpoint_and_says_so_when_there_is_none() {
 fn a_hunt_hides_the_hole_and_the_sentence_of_a_broken_contract() {
     let course = with_bugs("hunt-contract");
     let broke = "two values differ that have to be equal";
-    course.replace("kv/tests/main.rs", broke, "`1.get` breaks its contract in the last call");
+    course.replace(
+        "kv-suite/src/program.rs",
+        broke,
+        "`1.get` breaks its contract in the last call",
+    );
     course.replace("kv/tests/main.rs", "expected: {", "the contract says: {");
     let story = hunt(&course, "hunt-contract-1", &["1-01", "--seed", "7"]).read("README.md");
     assert!(story.contains("fact    seen:     None"), "{story}");

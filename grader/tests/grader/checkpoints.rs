@@ -143,8 +143,12 @@ fn a_class_replaces_the_given_code_around_the_solutions_of_an_older_checkpoint()
 
         let mut sources = as_files(&older);
         assert_eq!(given::upgrade(&mut sources, &older, &starter), [""; 0]);
-        for (path, merged) in &sources {
-            assert_eq!(String::from_utf8_lossy(merged), today.sources[path], "{path}");
+        let solved = today.sources.iter().filter(|(_, text)| text.contains("BEGIN SOLUTION"));
+        for (path, expected) in solved {
+            // An open hole has its guide, and a solved one has none.
+            let is_code = |line: &&str| !line.trim_start().starts_with("///");
+            let merged = tree::text(&sources, path).unwrap().lines().filter(is_code);
+            assert!(merged.eq(expected.lines().filter(is_code)), "{path} differs");
         }
     }
 }
@@ -154,7 +158,7 @@ fn a_checkpoints_file_that_cannot_be_merged_stays_and_is_named() {
     let solved = "fn get() {\n    // BEGIN SOLUTION 1.get\n    found()\n    // END SOLUTION\n}\n";
     let open = "fn get() {\n    crate::hole(\"1.get\", ())\n}\n";
     let cases = [
-        (solved.replace("// END", "// The end"), open.to_owned()),
+        (format!("// BEGIN SOLUTION 1.get\nuse helper;\n{solved}"), open.to_owned()),
         (solved.to_owned(), open.replace("fn get", "fn renamed")),
     ];
     for (original, newer) in cases {

@@ -87,7 +87,11 @@ fn the_hole_whose_contract_is_quoted_is_the_first_guess() {
     course.inject(LIB, "Store::put", "if !self.pairs.is_empty() { return; }");
     course.write("grader/guesses.txt", "stage1::get::the_last_put_wins 1.get\n");
     let broke = "two values differ that have to be equal";
-    course.replace("kv/tests/main.rs", broke, "`1.put` breaks its contract in the last call");
+    course.replace(
+        "kv-suite/src/program.rs",
+        broke,
+        "`1.put` breaks its contract in the last call",
+    );
     course.grade(&["1"]).ends(1).says("the likeliest first: 1.put in kv/src/lib.rs 1.get in");
     course.grade(&["hint"]).says("hole 1.put in").says("cargo grade hint 1.get");
 }
@@ -96,9 +100,9 @@ fn the_hole_whose_contract_is_quoted_is_the_first_guess() {
 fn a_directed_test_of_a_later_stage_comes_before_a_storm() {
     let course = Course::toy("later-stage");
     // The only failing test of stage 1 becomes a storm.
-    course.replace("kv/tests/main.rs", r#"inputs\":{run}"#, r#"inputs\":{inputs}"#);
+    course.replace("kv-suite/src/program.rs", r#"inputs\":{run}"#, r#"inputs\":{inputs}"#);
     let inputs = "let inputs = if test.name.contains(\"last_put\") { 5000 } else { 1 };";
-    course.inject("kv/tests/main.rs", "grade", inputs);
+    course.inject("kv-suite/src/program.rs", "grade", inputs);
     course.inject(LIB, "Store::put", "if !self.pairs.is_empty() { return; }");
     for arguments in [&["1"][..], &[], &["--no-fail-fast"]] {
         course

@@ -49,7 +49,11 @@ fn only_the_output_of_the_failing_case_is_shown() {
 #[test]
 fn an_outcome_of_all_cases_shows_them_all() {
     let course = with_cases("all-cases");
-    course.replace(TESTS, "two values differ that have to be equal", NO_CASE_HAS_REACHED);
+    course.replace(
+        "kv-suite/src/program.rs",
+        "two values differ that have to be equal",
+        NO_CASE_HAS_REACHED,
+    );
     course.grade(&["replay", "every_small"]).ends(1).says("out key0;out key1;out key2;out key3;");
     course.replace(LIB, MISTAKE, "");
     course.grade(&["replay", "every_small"]).ends(0).says("out key0;out key1;").says("key4;");
@@ -83,7 +87,7 @@ fn a_failing_case_does_not_wait_for_a_random_test_of_an_earlier_hole() {
     let record = r#"let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../starts");
         let mut file = std::fs::OpenOptions::new().append(true).open(path).unwrap();
         std::io::Write::write_all(&mut file, format!("{}\n", test.name).as_bytes()).unwrap();"#;
-    course.inject(TESTS, "grade", record);
+    course.inject("kv-suite/src/program.rs", "grade", record);
     course.write("starts", "");
     let mut command = course.command(&["1", "--plain", "--jobs", "1"]);
     let mut grade = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();

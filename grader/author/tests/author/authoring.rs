@@ -222,13 +222,14 @@ fn the_ladder_holds_on_the_toy_course() {
 fn the_ladder_repeats_a_test_only_if_a_hole_that_it_reaches_is_cut() {
     let course = Course::toy("ladder-repeats");
     let runs = course.root.join("runs");
+    const GRADE: &str = "fn grade(test: &Test, check: Check, seeds: &str) -> ExitCode {";
     let count = format!(
-        "fn grade(test: &Test, seeds: &str) -> ExitCode {{
+        "{GRADE}
             let runs = std::fs::File::options().append(true).create(true).open({runs:?});
             let line = format!(\"{{}}\\n\", test.name);
             std::io::Write::write_all(&mut runs.unwrap(), line.as_bytes()).unwrap();"
     );
-    course.replace("kv/tests/main.rs", "fn grade(test: &Test, seeds: &str) -> ExitCode {", &count);
+    course.replace("kv-suite/src/program.rs", GRADE, &count);
     course.grade(&["check", "--ladder"]).ends(0).says("1.get   3 of 3 green         2 red  ok");
     let runs = std::fs::read_to_string(runs).unwrap();
     // With no hole filled, up to 1.put, and without 1.put. The test does not reach 1.get.

@@ -1,5 +1,7 @@
 //! The tests of the toy course.
 
+pub mod program;
+
 /// One test.
 pub struct Test {
     /// Its name.
