@@ -3,7 +3,7 @@
 //! One file gets its whole transcript. Several files get one line each, so an instructor can check
 //! a folder of solutions. The files come from any editor, so their encodings and names vary.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
@@ -11,7 +11,6 @@ use anyhow::{Context, Result, ensure};
 use grader::cli::say;
 use sim::play::{MAX_BYTES, Request};
 use story::wire::Answer;
-use walkdir::{DirEntry, WalkDir};
 
 use crate::engine::Engine;
 use crate::explain;
@@ -115,15 +114,19 @@ fn has_extension(file: &Path, wanted: &str) -> bool {
 /// Lists the files in a folder and below it, sorted.
 pub fn files_in(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    // Editors and macOS put hidden copies beside a file.
-    let is_visible = |entry: &DirEntry| !entry.file_name().to_string_lossy().starts_with('.');
-    for entry in
-        WalkDir::new(folder).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_visible)
-    {
-        let entry = entry.with_context(|| format!("cannot list {}", folder.display()))?;
-        if !entry.file_type().is_dir() {
-            files.push(entry.into_path());
+    let cannot_list = || format!("cannot list {}", folder.display());
+    for entry in fs::read_dir(folder).with_context(cannot_list)? {
+        let entry = entry?;
+        // Editors and macOS put hidden copies beside a file.
+        if entry.file_name().to_string_lossy().starts_with('.') {
+            continue;
+        }
+        if entry.file_type()?.is_dir() {
+            files.extend(files_in(&entry.path())?);
+        } else {
+            files.push(entry.path());
         }
     }
+    files.sort();
     Ok(files)
 }
