@@ -1,9 +1,11 @@
 # shellcheck shell=bash
-# The steps of `.ci/run promise`: what worked with a release still works. The table of releases in
-# CONTRIBUTING.md names the commits, and git has their files. PROMISE_GRADE=all grades the upgraded
-# starter of every release, and not only that of the newest.
+# The steps of `.ci/run promise`: what worked with a release still works. A table names the commits, and
+# git has their files. PROMISE_GRADE=all grades the upgraded starter of every release, and not only that
+# of the newest.
 
-releases() { sed -nE 's/^\| [0-9.]+ \|.*\| .([0-9a-f]{7,}). \| [0-9]+ \|$/\1/p' CONTRIBUTING.md | grep .; }
+table_of_releases=grader/interop/tests/released/README.md
+
+releases() { sed -nE 's/^\| [0-9.]+ \|.*\| .([0-9a-f]{7,}). \| [0-9]+ \|$/\1/p' "$table_of_releases" | grep .; }
 
 # Cargo compiles a crate again when one of its files is newer than its build. So every tree is built
 # in one of two places, and only the files whose contents differ are copied there. The place `old` is

@@ -66,7 +66,7 @@ fn the_architecture_lists_and_draws_every_crate() {
 fn the_changelog_has_one_heading_for_each_release() {
     let course = course();
     let mut releases = Vec::new();
-    for row in course.read("CONTRIBUTING.md").unwrap().lines() {
+    for row in course.read("grader/interop/tests/released/README.md").unwrap().lines() {
         let cells: Vec<&str> = row.split('|').map(str::trim).collect();
         if let ["", version, date, ..] = cells[..]
             && version.starts_with(|first: char| first.is_ascii_digit())
