@@ -7,6 +7,8 @@
 //!
 //! | file | contents |
 //! |---|---|
+//! | `config` | the settings of a store |
+//! | `replica` | a peer, and the store's own state about it |
 //! | [`map`] | the regions on this store and their ranges |
 //! | [`open`](MultiStore::open) | starting a store, and recovery after a crash |
 //! | `route` | routing a request to its peer, or refusing it |
@@ -31,6 +33,8 @@
 //! | `look` | reports for status pages |
 //! | [`effect`], [`cleanup`], [`split_check`] | work that runs outside the loop |
 //! | [`keys`] | the keys at which a region can be split |
+//! | `raw_splits` | splits in a cluster that holds only raw keys |
+//! | `scene` | a store for unit tests |
 //!
 //! The layer below is project 2's: [`Peer`], [`Apply`](raftkv::apply::Apply) with
 //! [`admin::RegionAdmin`] as its handler of admin commands, `PeerStorage`, and snapshots. The

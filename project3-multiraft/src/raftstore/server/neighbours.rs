@@ -4,7 +4,8 @@
 //! This store remembers the latest addresses of all stores. Suppose that two followers have only
 //! ever talked to their leader, never to each other. When the leader fails, the two must find each
 //! other, even if the scheduler is down. They cannot vote without an address. The addresses are
-//! part of the store's [`Record`].
+//! part of the store's [`Record`]. A new member gets its vote within moments, so the store asks for
+//! its address as soon as one of its regions lists it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,9 +16,11 @@ use proto::pdpb::{
     GetAllStoresRequest, GetGcSafePointRequest, GetStoreRequest, UpdateGcSafePointRequest,
 };
 use proto::tikvpb::tikv_client::TikvClient;
+use raftkv::observer::{PeerObserver, PeerView};
 use raftkv::server::{Neighbours, check_receiver, endpoint, number};
 use standalone::clock::{Clock as _, UnixSeconds};
 use standalone::server::{Security, SystemClock};
+use tokio::sync::Notify;
 use tokio::time::timeout;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Endpoint;
@@ -56,6 +59,8 @@ pub struct Stores {
     // Needs a lock because each connection has its own task. Never held across an await.
     record: Arc<Mutex<Record>>,
     clocks: Arc<Mutex<Clocks>>,
+    /// Signals that a region has a member on a store that the record lacks.
+    pub(super) unknown_member: Arc<Notify>,
 }
 
 impl Stores {
@@ -66,6 +71,7 @@ impl Stores {
             pd,
             record: Arc::new(Mutex::new(record)),
             clocks: Arc::default(),
+            unknown_member: Arc::default(),
         }
     }
 
@@ -177,6 +183,15 @@ pub(crate) async fn running_stamp(
     let mut client = TikvClient::new(endpoint(&store.address, security).ok()?.connect_lazy());
     let refusal = client.raft(request).await.err()?;
     number(refusal.metadata(), STAMP).map(u64::cast_signed)
+}
+
+impl PeerObserver for Stores {
+    fn changed(&mut self, view: &PeerView) {
+        let record = self.record();
+        if view.region.peers.iter().any(|peer| !record.stores.contains_key(&peer.store_id)) {
+            self.unknown_member.notify_one();
+        }
+    }
 }
 
 impl Neighbours for Stores {

@@ -143,7 +143,11 @@ pub(super) async fn maintain(
     };
     let (mut saved, mut updates) = (urgent(), 0);
     let mut beats = stop.beats(STAMP_UPDATE_INTERVAL);
-    while beats.wait().await {
+    loop {
+        tokio::select! {
+            goes_on = beats.wait() => if !goes_on { return Ok(()) },
+            () = stores.unknown_member.notified() => {}
+        }
         let is_updated =
             matches!(timeout(STAMP_UPDATE_INTERVAL, stores.update()).await, Ok(Ok(())));
         let own = about.last_heartbeat;
@@ -161,5 +165,4 @@ pub(super) async fn maintain(
             }
         }
     }
-    Ok(())
 }

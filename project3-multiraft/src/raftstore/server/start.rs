@@ -167,6 +167,7 @@ impl StoreServer {
         while let Err(error) = stamps::renew(&neighbours, data.path(), &mut about).await {
             retries.wait(error).await.map_err(failed)?;
         }
+        store.observe(Box::new(neighbours.clone()));
         for observer in observers {
             store.observe(observer);
         }
