@@ -102,13 +102,12 @@ upgrade() { # Solves the starter of a release, and upgrades it with that release
     if [ "$1" = "$last" ] || [ "${PROMISE_GRADE:-}" = all ]; then cargo --quiet grade --no-fail-fast; fi
 }
 
-promise.checkpoints() { # A class merges the work of students who have not upgraded.
-    local last class=$logs/class report=$logs/report stage today
+promise.checkpoints() { # A class merges the work of a student who has taken a checkpoint, and not upgraded.
+    local last student=$logs/checkpoint today
     last=$(releases | tail -n 1)
     today=$(todays_tree)
-    solved_starter "$last" "$class/starter"
-    for stage in 2b 3b 4a; do solved_starter "$last" "$class/checkpoint-$stage" --checkpoint "$stage"; done
+    solved_starter "$last" "$student" --checkpoint 4a
     enter new "$today"
-    # Each checkpoint has solved earlier stages, which would need a review.
-    cargo --quiet grade class "$class" --out "$report" --stages 4
+    # This command reads the work as `class` does, but needs no sandbox.
+    cargo --quiet grade --submission "$student" --no-sandbox --no-fail-fast
 }
