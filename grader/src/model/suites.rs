@@ -67,7 +67,9 @@ pub fn add(workspace: &Workspace, course: &mut Course) -> Result<Vec<Found>> {
         let mut tests = read(workspace, &format!("{folder}/src"))?;
         tests.sort_by_key(|Found { test, .. }| {
             let hole = order.get(&test.after).copied().unwrap_or(usize::MAX);
-            (hole, test.chapter.as_ref().is_some_and(|link| additions.contains(link)))
+            let is_addition = test.chapter.as_ref().is_some_and(|link| additions.contains(link));
+            // A comparison with a model covers the additions, too, and explains them less well.
+            (hole, is_addition || test.name.contains("::model::"))
         });
         for found in tests {
             let stage = course.stages.iter_mut().find(|s| s.id == found.stage && s.suite == suite);

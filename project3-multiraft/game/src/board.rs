@@ -221,6 +221,5 @@ fn cell(view: &RegionView, index: u64, term: u64) -> Cell {
         value: "·".into(),
         committed: index <= view.commit,
         durable: index <= view.persisted,
-        ..Cell::default()
     }
 }

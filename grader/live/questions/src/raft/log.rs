@@ -80,7 +80,6 @@ impl Log {
             value: entry.to_string(),
             committed: entry.index <= commit,
             durable: true,
-            ..Cell::default()
         };
         self.entries().map(cell).collect()
     }
