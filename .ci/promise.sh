@@ -80,6 +80,8 @@ solved_starter() { # solved_starter COMMIT FOLDER OPTION...: a release's starter
     cargo fetch --locked --quiet
     cargo --quiet grade handout "${@:2}"
     for file in $(solved_files "$tree"); do
+        # A file of a checkpoint keeps its markers.
+        ! cmp --quiet "$2/$file" "$file" || continue
         solve "$2/$file" "$file" >"$logs/solved"
         cp "$logs/solved" "$2/$file"
     done

@@ -2,8 +2,8 @@
 //!
 //! The quality of a suite depends on the mistakes that it misses. Each bug of `grader/zoo` plants
 //! one mistake in the reference, and one stage must find it. Most bugs are [find and
-//! replace](Edit), in one file per stage. A [diff](Diff) works too. The bugs must be caught with
-//! the *public* seeds, so that students can see the failure.
+//! replace](Edit), in one file per stage. A [diff](grader::generate::bugs::Diff) works too. The
+//! bugs must be caught with the *public* seeds, so that students can see the failure.
 //!
 //! The zoo uses one scratch copy of the workspace. For each bug, cargo rebuilds the crate with the
 //! mistake and the crates that depend on it. Then the tests run until one fails: first those of

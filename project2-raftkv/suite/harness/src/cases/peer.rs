@@ -67,7 +67,7 @@ pub enum Step {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Disk {
     New,
-    /// The log is [6@6 7@6], and only entry 6 is committed. Nothing is applied.
+    /// The log is `[6@6 7@6]`, and only entry 6 is committed. Nothing is applied.
     Restarted,
     /// The same log is applied and truncated.
     Compacted,
