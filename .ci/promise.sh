@@ -111,5 +111,5 @@ promise.checkpoints() { # A class merges the work of a student who has taken a c
     solved_starter "$last" "$student" --checkpoint 4a
     enter new "$today"
     # This command reads the work as `class` does, but needs no sandbox.
-    cargo --quiet grade --submission "$student" --no-sandbox --no-fail-fast
+    cargo --quiet grade --judge --submission "$student" --no-sandbox --no-fail-fast
 }
