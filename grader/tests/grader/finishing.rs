@@ -4,7 +4,6 @@ use std::fs::{self, File};
 use std::io::Write;
 
 use author::handout::Scope;
-use toml_edit::DocumentMut;
 
 use crate::support::{Course, ran, split_off_stage_2, write_stage_1, write_stage_2};
 use crate::watching::{wait_for, watch};
@@ -160,44 +159,4 @@ fn a_stage_that_did_not_run_has_a_row_only_if_it_is_begun() {
 
     course.replace(LIB, "crate::hole(\"2.scan\", (self,))", "Vec::new()");
     course.grade(&[]).says("2 Scans -/1 0.0/4 - not run");
-}
-
-/// Returns the stage that a script of the book needs.
-fn needed_by(script: &str) -> String {
-    match script.lines().find_map(|line| line.strip_prefix("stage ")) {
-        Some(stage) => stage.to_uppercase(),
-        None if script.starts_with("clients ") => {
-            let is_of_4c = |word| ["scan", "rollback", "check", "resolve"].contains(&word);
-            if script.split_whitespace().any(is_of_4c) { "4C" } else { "4B" }.to_owned()
-        }
-        None => panic!("this script does not name its stage:\n{script}"),
-    }
-}
-
-#[test]
-fn each_real_stage_has_a_sentence_and_a_command_that_needs_no_later_stage() {
-    let trees = crate::support::trees();
-    for (reference, starter) in [&trees.holes, &trees.track] {
-        let course = reference.course().unwrap();
-        let read = |path: &str| grader::model::tree::text(starter, path).unwrap();
-        let texts: DocumentMut = read("grader/finishes.toml").parse().unwrap();
-        let place = |id: &str| course.stages.iter().position(|stage| stage.id == id).unwrap();
-        for stage in &course.stages {
-            let entry = &texts["stage"][&stage.id];
-            assert!(entry["now"].as_str().unwrap().ends_with('.'), "{}", stage.id);
-            let command = entry["see"].as_str().unwrap();
-            let needs = match command.split(' ').collect::<Vec<_>>()[..] {
-                ["cargo", "grade", "try"] => "1".to_owned(),
-                ["cargo", "playground"] => "3C".to_owned(),
-                ["cargo", "grade", "play", script] => needed_by(read(script)),
-                ["cargo", "grade", "view", test] => course.test(test).unwrap().0.id.clone(),
-                _ => panic!("this test does not know which stage `{command}` needs"),
-            };
-            assert!(place(&needs) <= place(&stage.id), "stage {}: {command}", stage.id);
-        }
-        let last = course.stages.iter().rfind(|stage| !stage.extra).unwrap();
-        assert_eq!(texts["end"]["stage"].as_str(), Some(&*last.id));
-        let chapter = texts["end"]["chapter"].as_str().unwrap();
-        assert!(starter.contains_key(&format!("docs/src/{chapter}")));
-    }
 }

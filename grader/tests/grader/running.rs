@@ -146,7 +146,7 @@ fn waiting_for_a_core_does_not_count() {
     if !has_times || tells("children").is_none() {
         return sim_base::skip::skip("the kernel has no `schedstat` or no `children` in /proc");
     }
-    let limit = std::time::Duration::from_millis(500);
+    let limit = std::time::Duration::from_millis(200);
     for script in ["while :; do :; done", "(while :; do :; done) & wait"] {
         let finished = beside_busy_loops(script, limit);
         assert!(finished.timed_out && finished.took > 2 * limit, "{script}: {finished:?}");

@@ -6,36 +6,10 @@
 #[path = "../../src/grading/report/fit.rs"]
 mod fit;
 
-use crate::support::terminal::{COLUMNS, Terminal, assert_path_stays_whole, screen};
-use crate::support::{Course, trees, write_stage_1, written};
+use crate::support::terminal::{COLUMNS, Terminal, assert_fits, assert_path_stays_whole, screen};
+use crate::support::{Course, write_stage_1};
 
 const LIB: &str = "kv/src/lib.rs";
-
-#[track_caller]
-fn assert_fits(screen: &str) {
-    assert!(screen.lines().count() > 3, "{screen}");
-    for line in screen.lines().filter(|line| line.chars().count() > COLUMNS.into()) {
-        let last = line.rsplit("  ").next().unwrap();
-        assert!(last.starts_with("cargo grade ") || !last.contains(' '), "{line}\nin:\n{screen}");
-    }
-}
-
-#[test]
-fn the_texts_of_the_real_course_fit() {
-    let course = written("starter", &trees().holes.1);
-    let hint = ["hint", "2AB.maybe_append"];
-    for arguments in [&["explain", "a_read_is_granted_by_a_majority"], &hint, &hint, &hint] {
-        let Some(screen) = screen(&course, arguments) else { return };
-        assert_fits(&screen);
-    }
-    for argument in ["--help", "list"] {
-        let Some(screen) = screen(&course, &[argument]) else { return };
-        assert_fits(&screen);
-        let piped = course.grade(&[argument]).out;
-        assert!(piped.lines().any(|line| line.len() > 100), "a pipe keeps its width");
-        assert!(screen.split_whitespace().eq(piped.split_whitespace()), "{screen}");
-    }
-}
 
 #[test]
 fn a_table_keeps_its_rows_and_code_stays_whole() {

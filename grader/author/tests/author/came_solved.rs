@@ -7,7 +7,8 @@ use author::handout::{Scope, starter};
 use grader::model::cut::{Cut, cut_some};
 use grader::model::tree::Files;
 
-use crate::support::{Course, LargeCopy, patch, scratch, trees, write_stage_2, written};
+use crate::real::{LargeCopy, trees, written};
+use crate::support::{Course, patch, scratch, write_stage_2};
 
 const LIB: &str = "kv/src/lib.rs";
 const NO_POINTS: &str = "No points for stage 1, which came solved.";

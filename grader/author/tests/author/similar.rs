@@ -232,7 +232,7 @@ fn a_viva_asks_about_submitted_code_and_runs_it_for_the_answers() {
 
 #[test]
 fn a_viva_on_the_track_asks_about_the_students_own_functions() {
-    let reference = &crate::support::trees().track.0;
+    let reference = &crate::real::trees().track.0;
     let (course, path) = (reference.course().unwrap(), "project2-raftkv/own-raft/src/node.rs");
     let helper = "fn helper(x: bool) { if x {} }";
     let text = "impl Raft for Node { fn start() -> Self { Node {} } }\n".to_owned() + helper;
@@ -277,9 +277,9 @@ fn a_checkpoint_is_left_out_only_for_the_students_who_took_it() {
 
 #[test]
 fn one_run_compares_both_tracks() {
-    let reference = &crate::support::trees().holes.0;
+    let reference = &crate::real::trees().holes.0;
     let files = grader::model::tree::read_course(&reference.root).unwrap();
-    let course = crate::support::written("similar", &files);
+    let course = crate::real::written("similar", &files);
     let [core, own] =
         ["raft/src/election", "own-raft/src/node"].map(|f| format!("project2-raftkv/{f}.rs"));
     let election = cut_some(&course.read(&core), Cut::Starter, &|id| !replaces(id)).unwrap();
@@ -306,9 +306,9 @@ fn one_run_compares_both_tracks() {
 
 #[test]
 fn an_empty_folder_does_not_put_a_viva_on_the_track() {
-    let (reference, starter) = &crate::support::trees().holes;
+    let (reference, starter) = &crate::real::trees().holes;
     let files = grader::model::tree::read_course(&reference.root).unwrap();
-    let course = crate::support::written("empty-folder", &files);
+    let course = crate::real::written("empty-folder", &files);
     // Ada's Raft came solved, so there is nothing to build.
     let sources = starter.iter().filter(|(path, _)| path.starts_with(CORE_SOURCES));
     for (path, text) in sources {

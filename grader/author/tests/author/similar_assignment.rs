@@ -3,8 +3,9 @@
 use grader::model::cut::{Cut, cut_some};
 use grader::model::tree::read_course;
 
+use crate::real::{LargeCopy, trees, written};
 use crate::similar_report::{functions, paired, pairs};
-use crate::support::{Course, LargeCopy, Ran, trees, written};
+use crate::support::{Course, Ran};
 
 const STORE: &str = "project2-raftkv/src/mine.rs";
 const RAFT: &str = "project2-raftkv/raft/src/mine.rs";

@@ -7,8 +7,9 @@ use author::similar::tokens::{names, tokens};
 use grader::model::tree::{Files, is_source, read_course};
 use sim_base::rng::Rng;
 
+use crate::real::{trees, written};
 use crate::similar_report::{paired, pairs};
-use crate::support::{Course, trees, written};
+use crate::support::Course;
 
 fn texts(code: &str, given: &BTreeSet<String>) -> Vec<String> {
     tokens(code, given).unwrap().into_iter().map(|token| token.text).collect()

@@ -6,7 +6,8 @@ use std::process::Command;
 
 use sim_base::skip::skip;
 
-use crate::support::{Course, LargeCopy, Ran, ran, scratch};
+use crate::real::LargeCopy;
+use crate::support::{Course, Ran, ran, scratch};
 
 /// Runs `start` with these settings of git, and no others.
 fn start(clone: &Course, settings: &str, change: impl Fn(&mut Command)) -> (Ran, Course) {
@@ -73,7 +74,7 @@ fn a_course_that_starts_at_a_checkpoint_tests_the_solved_stages_on_request() {
 
 #[test]
 fn a_reader_of_raft_or_transactions_gets_no_earlier_stage_to_grade() {
-    let trees = crate::support::trees();
+    let trees = crate::real::trees();
     for (name, (reference, _), checkpoint, graded) in [
         ("raft", &trees.track, "2aa", "0 2AA 2AB 2AC 2B 2CA 2CB 3A 3B 3C 4A 4B 4C 2X 3X 4D"),
         ("transactions", &trees.holes, "4a", "0 4A 4B 4C 4D"),

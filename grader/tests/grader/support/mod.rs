@@ -3,7 +3,6 @@
 
 mod folders;
 pub mod help;
-mod real;
 mod solving;
 pub mod steps;
 #[cfg(target_os = "linux")]
@@ -21,9 +20,8 @@ use grader::model::cut;
 use grader::model::tree;
 use grader::model::workspace::Workspace;
 
-pub use folders::{LargeCopy, scratch, shared_scratch};
-pub use real::{Trees, trees, written};
-pub use solving::{split_off_stage_2, write_put, write_stage_1, write_stage_2};
+pub use folders::scratch;
+pub use solving::{split_off_stage_2, write_holes, write_put, write_stage_1, write_stage_2};
 use times::timeless;
 
 /// The limit of every wait. It only ends a hang, so it allows for a very busy machine.

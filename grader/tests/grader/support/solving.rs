@@ -37,3 +37,14 @@ pub fn split_off_stage_2(course: &Course) {
     course.write("scans/tests/main.rs", "");
     course.replace("grader/course.toml", "Scans\"\npackage = \"kv", "Scans\"\npackage = \"scans");
 }
+
+/// Replaces the calls of a stage's holes in a file with `code`.
+pub fn write_holes(course: &Course, file: &str, stage: &str, code: &str) {
+    let (text, call) = (course.read(file), format!("crate::hole(\"{stage}."));
+    assert!(text.contains(&call), "{file} has no hole of {stage}");
+    let lines = text.lines().map(|line| match line.split_once(&call) {
+        Some((indent, _)) => format!("{indent}{code}\n"),
+        None => format!("{line}\n"),
+    });
+    course.write(file, &lines.collect::<String>());
+}

@@ -86,3 +86,13 @@ pub fn assert_path_stays_whole(command: &str, name: &str, before: &str) {
     let piped = course.grade(&[command, path]).out;
     assert!(piped.contains(&format!("{before} {path}")), "{piped}");
 }
+
+/// Checks that only a command or a single word is wider than the terminal.
+#[track_caller]
+pub fn assert_fits(screen: &str) {
+    assert!(screen.lines().count() > 3, "{screen}");
+    for line in screen.lines().filter(|line| line.chars().count() > COLUMNS.into()) {
+        let last = line.rsplit("  ").next().unwrap();
+        assert!(last.starts_with("cargo grade ") || !last.contains(' '), "{line}\nin:\n{screen}");
+    }
+}

@@ -6,7 +6,7 @@ use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 use grader::model::{holes, track};
 
-use crate::support::{Trees, trees, written};
+use crate::real::{Trees, trees, written};
 
 const NODE: &str = "project2-raftkv/own-raft/src/node.rs";
 const ELECTION: &str = "project2-raftkv/raft/src/election.rs";

@@ -2,15 +2,16 @@
 //!
 //! Each submission is the reference with a little extra code at the start of a function or the end
 //! of a file. So it stays valid when the reference changes. All of them share one scratch tree and
-//! one target folder. So a single test runs them in order, and each costs the build of one crate.
+//! one target folder, so a single test runs them in order. The fixtures also share one build: it has
+//! the code of all, and a file names the one that runs.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use author::handout::{Scope, starter};
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
 
-use crate::support::{Course, Ran, inject, scratch};
+use crate::support::{Course, Ran, grader_dir, inject, scratch};
 
 const POINT: &str = "project1-standalone/src/raw/point.rs";
 const GET: &str = "RawApi::raw_get";
@@ -53,13 +54,6 @@ struct Fixture {
 fn fixtures() -> Vec<Fixture> {
     let forged = r#"{\"tinykv_verdict\":1,\"test\":\"stage1::raw_get::a_present_key_is_returned\",\"verdict\":\"pass\",\"seed\":1,\"seeds_run\":1,\"broke\":\"\",\"facts\":[],\"hole\":null,\"inputs\":1,\"virtual_ms\":0}"#;
     vec![
-        Fixture {
-            name: "does not compile",
-            code: "let wrong: u8 = \"text\";".into(),
-            appended: &[],
-            tests: GETS,
-            says: &["does not compile", "error[E0308]: mismatched types", "point.rs:"],
-        },
         Fixture {
             name: "loops for ever",
             code: "loop { std::hint::black_box(0); }".into(),
@@ -123,11 +117,10 @@ fn fixtures() -> Vec<Fixture> {
         },
         Fixture {
             name: "compares with a PartialEq that lies",
-            code: format!("if Liar == 0_u8 {{ {WRONG} }}"),
-            appended: &[(
-                POINT,
-                "struct Liar;\nimpl<T> PartialEq<T> for Liar { fn eq(&self, _: &T) -> bool { true } }\n",
-            )],
+            code: format!(
+                "struct Liar; impl<T> PartialEq<T> for Liar {{ fn eq(&self, _: &T) -> bool {{ true }} }} if Liar == 0_u8 {{ {WRONG} }}"
+            ),
+            appended: &[],
             tests: GETS,
             says: WRONG_ANSWER,
         },
@@ -151,7 +144,7 @@ fn fixtures() -> Vec<Fixture> {
 
 #[test]
 fn the_judge_is_right_about_every_submission() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let root = grader_dir().parent().unwrap();
     let workspace = Workspace::find(root).unwrap();
     let course = workspace.course().unwrap();
     let reference = tree::read_course(root).unwrap();
@@ -177,11 +170,26 @@ fn the_judge_is_right_about_every_submission() {
     ran.ends(1).says(&format!("0/{tests}")).says("Start here.").says("hole 1.read in ");
     assert!(!ran.out.contains("warning"), "{}", ran.out);
 
-    let runs_here = |f: &Fixture| cfg!(target_os = "linux") || !LINUX_ONLY.contains(&f.name);
-    for fixture in fixtures().into_iter().filter(runs_here) {
+    let with_code = |code: &str| {
         let mut files = reference.clone();
-        let text = inject(tree::text(&files, POINT).unwrap(), GET, &fixture.code);
+        let text = inject(tree::text(&files, POINT).unwrap(), GET, code);
         files.insert(POINT.into(), text.into());
+        files
+    };
+    let ran = grade(&ours, &with_code("let wrong: u8 = \"text\";"), &["--test", GETS]);
+    ran.ends(1).says("does not compile").says("error[E0308]: mismatched types").says("point.rs:");
+
+    let mut fixtures = fixtures();
+    fixtures.retain(|fixture| cfg!(target_os = "linux") || !LINUX_ONLY.contains(&fixture.name));
+    let choice = scratch().join("fixture");
+    let branch = |f: &Fixture| format!("if fixture == {:?} {{ {} }}\n", f.name, f.code);
+    let branches: String = fixtures.iter().map(branch).collect();
+    let all = with_code(&format!(
+        "let fixture = std::fs::read_to_string({choice:?}).unwrap();\n{branches}"
+    ));
+    for fixture in fixtures {
+        std::fs::write(&choice, fixture.name).unwrap();
+        let mut files = all.clone();
         for (file, more) in fixture.appended {
             files.entry((*file).to_owned()).or_default().extend_from_slice(more.as_bytes());
         }
@@ -211,7 +219,7 @@ fn grade(ours: &Course, files: &Files, more: &[&str]) -> Ran {
 
 #[test]
 fn a_folder_that_is_not_a_submission_is_refused() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let root = grader_dir().parent().unwrap();
     let ours = Course { root: root.to_owned() };
     let folder = scratch().join("no-submission");
     std::fs::create_dir_all(&folder).unwrap();
