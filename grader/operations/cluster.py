@@ -60,7 +60,7 @@ class Server:
         self.data = cluster.root / self.name
         self.log = cluster.root / f"{self.name}.log"
         self.addr, self.status = cluster.address(), cluster.address()
-        self.flags = ["--scheduler", cluster.scheduler.addr] if kind == "store" else []
+        self.flags = ["--scheduler", cluster.pd()] if kind == "store" else []
         self.env, self.lines = {}, []
         self.id = self.process = self.reader = None
 
@@ -147,15 +147,20 @@ class Server:
 
 
 class Cluster:
-    """A scheduler and its stores. Leaving the `with` block kills all processes."""
+    """A scheduler and its stores. Leaving the `with` block kills all processes.
 
-    def __init__(self, binary, root):
+    `previous` is the program of the release before `binary`.
+    """
+
+    def __init__(self, binary, root, previous=None):
         self.binary, self.root = binary, root
+        self.previous = previous or binary
         pid = os.getpid()
         self.host = f"127.{128 + pid // 256 % 127}.{pid % 256}.{next(_numbers)}"
         self._ports = itertools.count(23000)
         self.servers, self.stores = [], []
         self.scheduler = Server(self, "scheduler")
+        self.further_schedulers = []
 
     def __enter__(self):
         return self
@@ -168,8 +173,14 @@ class Cluster:
     def address(self):
         return f"{self.host}:{next(self._ports)}"
 
+    def schedulers(self):
+        return [self.scheduler, *self.further_schedulers]
+
+    def pd(self):
+        return ",".join(scheduler.addr for scheduler in self.schedulers())
+
     def members(self):
-        return [self.scheduler, *self.stores]
+        return [*self.schedulers(), *self.stores]
 
     def create(self, stores=3):
         self.scheduler.flags += ["--max-replicas", str(stores)]
@@ -195,7 +206,8 @@ class Cluster:
             stderr=subprocess.STDOUT, text=True, timeout=TIMEOUT, check=False)
 
     def ctl_args(self):
-        return ["ctl", "--pd", self.scheduler.addr, "--status", self.scheduler.status]
+        status = ",".join(scheduler.status for scheduler in self.schedulers())
+        return ["ctl", "--pd", self.pd(), "--status", status]
 
     def ctl(self, *args, code=0):
         """Repeats a command of `ctl` until it ends with `code`, and returns its output."""
@@ -231,9 +243,16 @@ class Cluster:
             return f"[{key}, " in self.ctl("region")
         wait(f"a split at {key}", attempt)
 
+    def lead(self, store, region):
+        def attempt():
+            self.run(*self.ctl_args(), "transfer-leader", str(region), store.id)
+            return f"on store {store.id} leads" in self.ctl("region", str(region))
+        wait(f"{store.name} to lead region {region}", attempt)
+
     def replace(self, old):
         """Follows "Replace a store"."""
         new = Server(self, "store")
+        new.binary = old.binary
         self.ctl("remove-store", old.id)
         new.start()
         self.stores[self.stores.index(old)] = new

@@ -183,7 +183,7 @@ class Bank:
             thread.join()
 
     def bench(self, *flags):
-        return self.cluster.run("bench", "bank", "--pd", self.cluster.scheduler.addr, "--json",
+        return self.cluster.run("bench", "bank", "--pd", self.cluster.pd(), "--json",
                                 "--keys", str(ACCOUNTS), "--clients", "1", *flags)
 
     def repeat(self, mode):

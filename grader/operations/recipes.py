@@ -19,7 +19,7 @@ from pathlib import Path
 
 from cluster import (DEGRADED, HEALTHY, UNAVAILABLE, Cluster, Failure, Server, expect, expect_in,
                      page, wait)
-from load import Load
+from load import ACCOUNT_SPLIT, Bank, Load, NoAnswer, Session
 from mistakes import Clock, fill_disk, record, wait_for_witness
 
 REPOSITORY = Path(__file__).resolve().parents[2]
@@ -226,6 +226,56 @@ def an_older_release_is_upgraded_and_restarted_store_by_store(cluster):
     expect(cluster.ctl("scan") == before, "the keys have changed")
 
 
+def write_a_large_value(cluster):
+    session, value = Session(cluster), "7" * 2**20
+
+    def attempt():
+        try:
+            return session.ask(f"put large {value}", "get large")
+        except NoAnswer:
+            return None
+
+    found = wait("a large write", attempt)
+    session.close()
+    expect(found == value, "a large value has changed")
+    cluster.ctl("delete", "large")
+
+
+@recipe
+def two_releases_serve_together_during_an_upgrade(cluster):
+    cluster.further_schedulers = [Server(cluster, "scheduler") for _ in range(2)]
+    for scheduler in cluster.schedulers():
+        scheduler.flags += ["--members", cluster.pd()]
+    cluster.stores = [Server(cluster, "store") for _ in range(3)]
+    for server in cluster.members():
+        server.binary = cluster.previous
+    cluster.start()
+    cluster.split(ACCOUNT_SPLIT)
+
+    def upgrade(server):
+        server.stop()
+        server.binary = cluster.binary
+        cluster.start()
+        load.progress()
+
+    with Load(cluster) as load, Bank(cluster, load.checker) as bank:
+        for scheduler in cluster.schedulers():
+            upgrade(scheduler)
+        upgrade(cluster.stores[0])
+        # A store of each release leads, splits, and sends its snapshots to a store of the other.
+        for leader, follower, key in [(0, 1, "g"), (1, 0, "t")]:
+            for region in cluster.region_ids():
+                cluster.lead(cluster.stores[leader], region)
+            write_a_large_value(cluster)
+            cluster.split(key)
+            load.progress()
+            cluster.replace(cluster.stores[follower])
+        for store in cluster.stores[1:]:
+            upgrade(store)
+    load.audit()
+    expect(all(bank.committed.values()), f"a mode has committed nothing: {bank.committed}")
+
+
 @recipe
 def the_only_copy_can_be_accepted(cluster):
     cluster.create(1)
@@ -391,10 +441,10 @@ def a_server_without_file_descriptors_pauses(cluster):
     cluster.health(HEALTHY)
 
 
-def attempt(binary, name):
+def attempt(args, name):
     root = Path(tempfile.mkdtemp(prefix="tinykv-recipe-"))
     try:
-        with Cluster(binary, root) as cluster:
+        with Cluster(args.binary, root, args.previous) as cluster:
             RECIPES[name](cluster)
     except Exception:
         print(f"test {name} ... FAILED, see {root}\n{traceback.format_exc()}", flush=True)
@@ -407,10 +457,12 @@ def attempt(binary, name):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--binary", type=os.path.abspath, required=True, help="the path of tinykv")
+    parser.add_argument("--previous", type=os.path.abspath,
+                        help="tinykv of the previous release; by default, the upgrade stays in one")
     parser.add_argument("--only", nargs="+", choices=RECIPES, default=RECIPES, metavar="RECIPE")
     args = parser.parse_args()
     with ThreadPoolExecutor(CLUSTERS) as pool:
-        results = list(pool.map(lambda name: attempt(args.binary, name), args.only))
+        results = list(pool.map(lambda name: attempt(args, name), args.only))
     passed, failed = results.count(True), results.count(False)
     print(f"test result: {'FAILED' if failed else 'ok'}. {passed} passed; {failed} failed")
     sys.exit(bool(failed))
