@@ -10,9 +10,7 @@ fail() {
 }
 
 cargo_folder() { # cargo_folder target|build: cargo's settings decide where it builds
-    # Before 1.91, cargo reports only the target folder.
-    cargo metadata --no-deps --format-version 1 |
-        sed -nE 's/.*"'"$1"'_directory":"([^"]*)".*/\1/p; t; s/.*"target_directory":"([^"]*)".*/\1/p'
+    cargo metadata --no-deps --format-version 1 | sed -nE 's/.*"'"$1"'_directory":"([^"]*)".*/\1/p'
 }
 
 build_in() { export CARGO_TARGET_DIR=$1 CARGO_BUILD_BUILD_DIR=$1; }
@@ -27,6 +25,9 @@ from_conda_forge() { # from_conda_forge PROGRAM VERSION: puts it on the PATH, or
         micromamba create --quiet --yes --channel conda-forge --prefix "$cache/$1-$2" "$1=$2"
     PATH=$cache/$1-$2/bin:$PATH
 }
+
+# TiKV's Python client has no wheel for another version.
+python_of_the_client() { from_conda_forge python 3.11; }
 
 from_apt() { # from_apt PACKAGE...
     local as_root=()
@@ -72,7 +73,7 @@ lint.format() { cargo fmt --all --check; }
 lint.go-format() { if gofmt -l grader/interop/clients | grep .; then fail 'run gofmt -w on these files'; fi; }
 lint.shell() {
     from_conda_forge shellcheck "$SHELLCHECK"
-    shellcheck --external-sources --check-sourced .ci/run .ci/platforms .ci/bare
+    shellcheck --external-sources --check-sourced .ci/run .ci/platforms .ci/cross-cargo .ci/bare
 }
 lint.python() {
     local tools=$logs/python new=(grader/src/student/tryout/client.py)
@@ -87,7 +88,7 @@ lint.javascript() { # The tools find their packages only beside the sources, so 
     cp .ci/eslint.config.mjs "$logs/js"
     cd "$logs/js" || return
     npm install --silent --no-audit --no-fund --prefix . \
-        "eslint@$ESLINT" "@eslint/js@$ESLINT" "prettier@$PRETTIER" "typescript@$TYPESCRIPT"
+        "eslint@$ESLINT" "@eslint/js@$ESLINT_JS" "prettier@$PRETTIER" "typescript@$TYPESCRIPT"
     # The dashboard's file keeps the style of the files beside it.
     npx prettier --print-width 100 --check '*.{js,css}' '!dashboard-readback.js' ||
         fail "run: npx prettier@$PRETTIER --print-width 100 --write grader/viewer/play/*.{js,css}"
@@ -258,7 +259,10 @@ starter.handout() {
 }
 
 ladder.holes() { cargo grade check --ladder; }
-walks.starters() { other_tests --tests starter:: -- --ignored --nocapture; }
+walks.starters() {
+    python_of_the_client
+    other_tests --tests starter:: -- --ignored --nocapture
+}
 
 track.author() { cargo grade check --quick --own-raft; }
 track.grade() { cargo grade 2a 2b 2c 2e --own-raft; }
@@ -273,7 +277,10 @@ counts() { # counts COLUMN [OPTION]: the book's table has the counts of this Raf
         <(awk -F ' *[|] *' -v column="$1" '$column ~ /^[0-9]+$/ { print $column, $2 }' docs/src/ending.md)
 }
 
-clients.official() { other_tests --tests official_clients -- --ignored --nocapture; }
+clients.official() {
+    python_of_the_client
+    other_tests --tests official_clients -- --ignored --nocapture
+}
 
 windows.types() {
     build_in "$target/lints"

@@ -4,7 +4,7 @@
     grader/class/examples/ways.py DIR                # the 95 ways
     grader/class/examples/ways.py DIR --distinct 30  # time and memory for 30 different solutions
 
-Needs Python 3.9, `zip`, `zstd` and a working sandbox. Ways with the same sources share one build.
+Needs Python 3.15, `zip`, `zstd` and a working sandbox. Ways with the same sources share one build.
 Running the command again with the same DIR continues the grading.
 """
 

@@ -7,7 +7,7 @@
 
 # This image keeps Rust and cargo's home below /usr/local, where the sandbox's user can read them.
 # Name the semester's version of Rust here; see docs/src/semester.md.
-FROM rust:1.95
+FROM rust:1.100
 COPY . /course
 WORKDIR /course
 # The containers have no network, so fetch the dependencies and build the grader now.

@@ -8,7 +8,7 @@ permissions:
   contents: read
 env:
   # Name the semester's version of Rust here; see docs/src/semester.md.
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
 jobs:
   run-autograding-tests:
     runs-on: ubuntu-latest

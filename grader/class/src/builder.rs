@@ -434,7 +434,8 @@ fn open_to_all(folder: &Path) -> Result<()> {
     }
     for entry in walkdir::WalkDir::new(folder).min_depth(1) {
         let entry = entry.with_context(|| format!("cannot list {}", folder.display()))?;
-        let (path, about) = (entry.path(), entry.metadata()?);
+        let path = entry.path();
+        let about = fs::symlink_metadata(path)?;
         let mode = about.permissions().mode();
         let open = mode | if about.is_dir() { 0o055 } else { 0o044 };
         if !about.is_symlink() && mode != open {

@@ -40,8 +40,7 @@ pub fn build_with(package: &str, name: &'static str, features: &[&str]) -> PathB
 /// other tests are running the plain program.
 pub fn tinykv_with_tls() -> PathBuf {
     let (mut cargo, target) = (cargo(), folder("target_directory").expect("cargo names it"));
-    // Before 1.91, cargo has no separate folder for builds, and compiles everything again.
-    cargo.envs(folder("build_directory").map(|build| ("CARGO_BUILD_BUILD_DIR", build)));
+    cargo.env("CARGO_BUILD_BUILD_DIR", folder("build_directory").expect("cargo names it"));
     cargo.env("CARGO_TARGET_DIR", target.join("tls"));
     run_build(cargo, "txn", "tinykv", &["tls"])
 }

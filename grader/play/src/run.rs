@@ -24,7 +24,7 @@ const ENDLESS: Duration = Duration::from_secs(5);
 const SLOW_START: Duration = Duration::from_secs(60);
 
 /// The time limit of a whole search.
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 /// The number of lines that are kept of each output stream.
 const PRINTED_LINES: usize = 20;

@@ -24,8 +24,7 @@ pub struct BuildFolders {
 #[derive(Deserialize)]
 struct Metadata {
     target_directory: PathBuf,
-    /// Absent in cargo before 1.91.
-    build_directory: Option<PathBuf>,
+    build_directory: PathBuf,
 }
 
 impl BuildFolders {
@@ -36,16 +35,13 @@ impl BuildFolders {
         let output = command.output().ok().filter(|output| output.status.success());
         let metadata: Option<Metadata> =
             output.and_then(|output| serde_json::from_slice(&output.stdout).ok());
-        let (target, build) = match metadata {
-            Some(metadata) => (metadata.target_directory, metadata.build_directory),
-            // Cargo cannot read the manifest. No build will follow, but the grader's files still
-            // need a folder.
-            None => {
-                let set = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-                (root.join(set), None)
-            }
-        };
-        BuildFolders { build: build.unwrap_or_else(|| target.clone()), target }
+        if let Some(Metadata { target_directory, build_directory }) = metadata {
+            return BuildFolders { target: target_directory, build: build_directory };
+        }
+        // Cargo cannot read the manifest. No build will follow, but the grader's files still need a
+        // folder.
+        let set = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+        BuildFolders { target: root.join(&set), build: root.join(set) }
     }
 
     /// Makes a cargo command use these folders, even if it builds another workspace with other

@@ -50,7 +50,7 @@ export class Controls {
       make("details", {}, make("summary", {}, "all moves"), this.help),
     );
     this.fold.ariaExpanded = "false";
-    this.fold.onclick = () => this.showSide(this.side.hidden);
+    this.fold.onclick = () => this.showSide(this.side.hidden === true);
   }
 
   /** @param {boolean} isOpen */

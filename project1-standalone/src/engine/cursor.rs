@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use redb::AccessGuard;
-
 use super::{Table, open};
 use crate::Result;
 use crate::keys::KeyRange;
@@ -21,8 +19,8 @@ pub enum Direction {
     Reverse,
 }
 
-type Guard = AccessGuard<'static, &'static [u8]>;
-type Inner = redb::Range<'static, &'static [u8], &'static [u8]>;
+type Guard = redb::OwnedAccessGuard<&'static [u8]>;
+type Inner = redb::OwnedRange<&'static [u8], &'static [u8]>;
 
 /// A position in a range of a [`Snapshot`](super::Snapshot). A new cursor stands before the first
 /// pair; [`Cursor::advance`] moves to it.
@@ -107,9 +105,9 @@ impl Cursor {
 /// one.
 fn open_range(table: &Table, start: &[u8], end: &[u8], with_end: bool) -> Result<Option<Inner>> {
     let range = if with_end {
-        (start <= end).then(|| table.range(start..=end))
+        (start <= end).then(|| table.range_owned(start..=end))
     } else {
-        (start < end).then(|| table.range(start..end))
+        (start < end).then(|| table.range_owned(start..end))
     };
     range.transpose().map_err(|e| open::storage_error("open a range", e.into()))
 }

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use redb::{ReadTransaction, ReadableDatabase};
+use redb::{ReadTransaction, ReadableDatabase, ReadableTable};
 
 use super::{CfName, Current, Cursor, Direction, MAX_CFS, Table, definition, open};
 use crate::keys::KeyRange;

@@ -185,12 +185,13 @@ impl Journal {
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         match &self.sync_error {
             Some(failure) => Err(io::Error::other(failure.clone())),
-            None => self.file.write(offset, bytes),
+            None => Ok(self.file.write(offset, bytes)?),
         }
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        self.file.sync_data().inspect_err(|error| self.sync_error = Some(error.to_string()))
+        let result = self.file.sync_data().map_err(io::Error::from);
+        result.inspect_err(|error| self.sync_error = Some(error.to_string()))
     }
 
     /// Starts the next epoch. The table must already name it.
@@ -262,8 +263,8 @@ fn damaged(what: &str) -> Error {
 }
 
 /// Turns an I/O error into an [`Error`] that names the failed operation.
-pub fn failed(doing: &'static str) -> impl Fn(io::Error) -> Error {
-    move |error| Error::System { doing, what: error.to_string() }
+pub fn failed<E: Into<io::Error>>(doing: &'static str) -> impl Fn(E) -> Error {
+    move |error| Error::System { doing, what: error.into().to_string() }
 }
 
 /// Appends an operation: `kind u8 | region u64 | len u32 | content`.

@@ -118,7 +118,7 @@ fn open_in<S>(
     // Reading ahead would cache the file in large pages, which are slow to sync. This is only a hint.
     #[cfg(target_os = "linux")]
     let _ = rustix::fs::fadvise(&journal, 0, None, rustix::fs::Advice::Random);
-    let journal = redb::backends::FileBackend::new(journal).map_err(|e| failed(e.to_string()))?;
+    let journal = redb::backends::FileBackend::new(journal);
     let log = WalLog::open(RedbLog::new(table.clone()), journal, JOURNAL_BYTES).map_err(named)?;
     startup_checks::check_regions(&kv, &table).map_err(named)?;
     let log: Arc<dyn LogStore> = Arc::new(log);

@@ -74,7 +74,7 @@ pub fn open(
 
 /// Records that the first start is complete.
 pub fn note_whole(recorder: &Recorder) -> Result<()> {
-    let failed = |e: std::io::Error| Error::System { doing: "start", what: e.to_string() };
+    let failed = |e: redb::BackendError| Error::System { doing: "start", what: e.to_string() };
     let whole = recorder.disk(WHOLE);
     if whole.len().map_err(failed)? == 0 {
         whole.set_len(1).map_err(failed)?;

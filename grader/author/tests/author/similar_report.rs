@@ -326,7 +326,7 @@ fn no_span_lies_in_a_checkpoint_that_the_student_took() {
     compare(&course, &["--checkpoint", "2", "--json", "out.json"]).says("left out for: ada The");
     let spans = |who, with| spans(&course, who, with);
     assert_eq!(spans("ada", "reference"), [1..=LINES, 3 * LINES + 1..=4 * LINES]);
-    assert_eq!(spans("ada", "bo"), [1..=LINES]);
+    assert_eq!(spans("ada", "bo"), [RangeInclusive::new(1, LINES)]);
     assert_eq!(spans("bo", "reference"), [1..=LINES, LINES + 1..=2 * LINES]);
 }
 
@@ -364,7 +364,7 @@ fn partners_checkpoints_and_older_releases_count_in_one_run() {
     // The merge has taken `older` from Ada, and her lines are those of today's file.
     assert_eq!(spans(&course, "ada", "di").len(), 1);
     // Bo took the checkpoint with `a` and `b`, so he shares only `e` with the partners.
-    assert_eq!(spans(&course, "bo", "cy + ed"), [5 * LINES + 1..=6 * LINES]);
+    assert_eq!(spans(&course, "bo", "cy + ed"), [RangeInclusive::new(5 * LINES + 1, 6 * LINES)]);
     // Both of the functions that remain of his are Ada's, too.
     let with_bo = pairs(&course).into_iter().find(|pair| pair.who == "ada" && pair.with == "bo");
     assert!(with_bo.unwrap().share > 0.8);

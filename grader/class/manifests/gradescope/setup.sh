@@ -3,7 +3,7 @@
 # to this script.
 set -euo pipefail
 # Name the semester's version of Rust here; see docs/src/semester.md.
-RUST=1.95
+RUST=1.100
 apt-get update -q
 apt-get install -y -q --no-install-recommends build-essential ca-certificates curl
 export RUSTUP_HOME=/opt/rustup CARGO_HOME=/opt/cargo

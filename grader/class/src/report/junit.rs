@@ -14,7 +14,7 @@ use crate::sum;
 /// # Errors
 /// Writing to memory does not fail in practice.
 pub fn render(scores: &[Score]) -> Result<Vec<u8>> {
-    let mut xml = Writer::new_with_indent(Vec::new(), b' ', 1);
+    let mut xml = Writer::new_with_indent(Vec::new(), ' ', 1);
     xml.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
     xml.create_element("testsuites")
         .with_attribute(("name", "class"))

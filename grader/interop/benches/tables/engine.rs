@@ -8,6 +8,7 @@ use std::hint::black_box;
 
 use criterion::measurement::WallTime;
 use criterion::{BatchSize, BenchmarkGroup, Criterion, Throughput};
+use redb::ReadableTable as _;
 use standalone::engine::{CF_DEFAULT, Direction, Durability, Engine, Options, WriteBatch};
 use standalone::keys::KeyRange;
 use tempfile::TempDir;

@@ -34,7 +34,7 @@ use std::time::{Duration, Instant};
 
 use interop::binary;
 use interop::server::Server;
-use redb::Durability;
+use redb::{Durability, ReadableTable as _};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -91,7 +91,8 @@ fn bare_turn(bare: &Bare, threads: usize, seconds: u64, seed: u64) -> [Turn; 2] 
             if update == 1 {
                 bare.write(&[(key, vec![b'w'; VALUE])], Durability::Immediate);
             } else {
-                let found = bare.snapshot().get(&key[..]).unwrap().expect("it was written");
+                let table = bare.snapshot();
+                let found = table.get(&key[..]).unwrap().expect("it was written");
                 assert_eq!(found.value().len(), VALUE);
             }
             let took = u64::try_from(began.elapsed().as_micros()).expect("not so long");

@@ -13,6 +13,8 @@ mod official {
 
 pub use official::generated::*;
 pub use {prost, tonic};
+// Only the build script needs this dependency, for its sources.
+use tikv_client as _;
 
 /// The client's compiled `.proto` files, as an encoded `google.protobuf.FileDescriptorSet`.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/official.bin"));

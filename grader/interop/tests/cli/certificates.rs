@@ -16,7 +16,7 @@ use crate::clients::tls::Authority;
 fn only_a_certificate_near_its_end_is_reported() {
     let authority = Authority::new();
     authority.sign_with("near", |p| {
-        p.not_after = (SystemTime::now() + Duration::from_secs(300_000)).into();
+        p.not_after = (SystemTime::now() + Duration::from_hours(84)).into();
     });
     authority.sign_with("far", |p| p.not_after = rcgen::date_time_ymd(5000, 1, 1));
     let program = interop::binary::tinykv_with_tls();

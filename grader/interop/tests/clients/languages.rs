@@ -156,13 +156,13 @@ fn java(folder: &Path) -> Result<Command, String> {
         .arg(source("java").join("pom.xml"))
         .arg(format!("-Dmaven.repo.local={}", folder.join("repository").display()))
         .arg(format!("-DoutputDirectory={}", jars.display()))
-        .arg("org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies");
+        .arg("org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies");
     finish(&mut maven)?;
     finish(Command::new("javac").arg("-version"))?;
     let path = std::env::join_paths([jars.join("*"), classes.clone()]);
     let path = path.map_err(|error| format!("the target folder has an unusual name: {error}"))?;
     let mut compiler = Command::new("javac");
-    compiler.arg(format!("-J{QUICK_JAVA}"));
+    compiler.arg(format!("-J{QUICK_JAVA}")).arg("--release=25");
     compiler.arg("-cp").arg(&path).arg("-d").arg(classes).arg(source("java").join("Clients.java"));
     finish(&mut compiler)
         .unwrap_or_else(|error| panic!("the Java program does not compile: {error}"));

@@ -116,10 +116,8 @@ pub fn hostile(noise: &mut Noise, message: &RaftMessage) -> Option<RaftMessage> 
             1 => {
                 let mut bytes = message.encode_to_vec();
                 let at = noise.draw(bytes.len().max(1));
-                match bytes.get_mut(at) {
-                    Some(byte) => *byte ^= 1 << noise.draw(8),
-                    None => return None,
-                }
+                let byte = bytes.get_mut(at)?;
+                *byte ^= 1 << noise.draw(8);
                 message = RaftMessage::decode(&bytes[..]).ok()?;
             }
             _ => twist_message(noise, message.message.get_or_insert_default()),

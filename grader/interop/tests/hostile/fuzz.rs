@@ -181,7 +181,7 @@ fn sized(bytes: &[u8]) -> Vec<u8> {
 
 fn open_journal(table: &Engine, path: &Path) -> Result<WalLog> {
     let file = File::options().read(true).write(true).open(path).unwrap();
-    WalLog::open(RedbLog::new(table.clone()), FileBackend::new(file).unwrap(), JOURNAL_BYTES)
+    WalLog::open(RedbLog::new(table.clone()), FileBackend::new(file), JOURNAL_BYTES)
 }
 
 #[test]

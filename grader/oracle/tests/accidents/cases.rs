@@ -257,7 +257,7 @@ fn a_batch_of_the_largest_items_reaches_every_store(
     let leader = group.world.await_leader(10 * SECOND)?;
     group.victim = leader % 3 + 1;
     group.crash(Cut::Power)?;
-    let calls = [b'x', b'y', b'z'].map(|byte| {
+    let calls = b"xyz".map(|byte| {
         let op = Op::Put(vec![byte; MAX_KEY_LEN], vec![byte; MAX_VALUE_LEN]);
         group.world.begin(byte.into(), op, leader)
     });

@@ -25,6 +25,7 @@ use std::io;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use redb::{BackendError, StorageBackend};
 use serde::{Deserialize, Serialize};
 
 use crate::rng::Rng;
@@ -151,20 +152,20 @@ impl RecordingDisk {
     }
 }
 
-impl redb::StorageBackend for RecordingDisk {
-    fn len(&self) -> io::Result<u64> {
+impl StorageBackend for RecordingDisk {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.lock().bytes.len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let disk = self.lock();
         let range = span(offset, out.len())?;
-        let bytes = disk.bytes.get(range).ok_or(io::ErrorKind::UnexpectedEof)?;
+        let bytes = disk.bytes.get(range).ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?;
         out.copy_from_slice(bytes);
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         let mut disk = self.lock();
         disk.allow(DiskCall::Write)?;
         resize(&mut disk.bytes, usize::try_from(len).map_err(io::Error::other)?);
@@ -172,18 +173,19 @@ impl redb::StorageBackend for RecordingDisk {
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let mut disk = self.lock();
         disk.allow(DiskCall::Sync)?;
         disk.note(DiskOp::Sync);
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut disk = self.lock();
         let range = span(offset, data.len())?;
         disk.allow(DiskCall::Write)?;
-        let bytes = disk.bytes.get_mut(range).ok_or(io::ErrorKind::UnexpectedEof)?;
+        let bytes =
+            disk.bytes.get_mut(range).ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?;
         bytes.copy_from_slice(data);
         disk.note(DiskOp::Write { offset, data: data.to_vec() });
         Ok(())

@@ -63,7 +63,7 @@ pub const MAX_FRAME: usize = 64 << 20;
 /// # Errors
 /// If the pipe is closed, or if `value` is larger than [`MAX_FRAME`].
 pub fn write_frame<T: Serialize>(out: &mut impl Write, value: &T) -> io::Result<()> {
-    let bytes = postcard::to_stdvec(value).map_err(io::Error::other)?;
+    let bytes = postcard::to_vec(value).map_err(io::Error::other)?;
     if bytes.len() > MAX_FRAME {
         return Err(io::Error::other(format!(
             "a frame of {} bytes is larger than the limit of {MAX_FRAME}",

@@ -233,7 +233,7 @@ impl Context<'_> {
         // of a test whose time has run out over many calls.
         let is_spread =
             test.outcome.status == Status::Undecided && !last_call::is_known(&test.outcome);
-        let last = Some(test.after.as_str()).filter(|_| !test.is_storm() && !is_spread);
+        let last = (!test.is_storm() && !is_spread).then_some(test.after.as_str());
         self.holes.guess(self.course, &test.name, test.outcome.broken_contract(), last)
     }
 

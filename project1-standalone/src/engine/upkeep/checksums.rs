@@ -78,8 +78,8 @@ fn blocks(offset: u64, bytes: &[u8]) -> impl Iterator<Item = Entry> {
         is_whole || (first == 0 && bytes.len() < BLOCK_BYTES),
         "redb reads and writes whole pages"
     );
-    let checksum = |block| crc32fast::hash(block).max(UNKNOWN_CHECKSUM + 1);
-    (first..).zip(bytes.chunks_exact(BLOCK_BYTES).map(checksum))
+    let checksum = |block: &[u8; BLOCK_BYTES]| crc32fast::hash(block).max(UNKNOWN_CHECKSUM + 1);
+    (first..).zip(bytes.as_chunks().0.iter().map(checksum))
 }
 
 /// Returns the place of a block's checksum.

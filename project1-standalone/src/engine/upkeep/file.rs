@@ -52,28 +52,36 @@ impl<F: StorageBackend> CheckedFile<F> {
         CheckedFile { file, checksums, header: Mutex::default(), has_grown: false.into() }
     }
 
-    fn write_through(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.file.write(offset, data).inspect_err(|e| self.checksums.failed("write a file", e))
+    /// Reports an error of the file to the engine, and returns it.
+    fn failed(&self, doing: &'static str, error: BackendError) -> BackendError {
+        let error = error.into();
+        self.checksums.failed(doing, &error);
+        error.into()
     }
 
-    fn sync(&self) -> io::Result<()> {
-        self.file.sync_data().map_err(|e| io::Error::other(self.checksums.fail("sync a file", &e)))
+    fn write_through(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        self.file.write(offset, data).map_err(|e| self.failed("write a file", e))
+    }
+
+    fn sync(&self) -> Result<(), BackendError> {
+        let result = self.file.sync_data();
+        result.map_err(|e| io::Error::other(self.checksums.fail("sync a file", &e.into())).into())
     }
 }
 
 impl<F: StorageBackend> StorageBackend for CheckedFile<F> {
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.file.read(offset, out).inspect_err(|e| self.checksums.failed("read a file", e))?;
-        self.checksums.verify(offset, out)
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        self.file.read(offset, out).map_err(|e| self.failed("read a file", e))?;
+        Ok(self.checksums.verify(offset, out)?)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.has_grown.fetch_or(len > self.len()?, Ordering::SeqCst);
         self.checksums.resized(len);
-        self.file.set_len(len).inspect_err(|e| self.checksums.failed("resize a file", e))
+        self.file.set_len(len).map_err(|e| self.failed("resize a file", e))
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         if offset == 0 {
             *lock(&self.header) = Some(data.to_vec());
         } else {
@@ -83,7 +91,7 @@ impl<F: StorageBackend> StorageBackend for CheckedFile<F> {
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let Some(header) = lock(&self.header).take() else {
             return if self.has_grown.load(Ordering::SeqCst) { Ok(()) } else { self.sync() };
         };
@@ -95,13 +103,13 @@ impl<F: StorageBackend> StorageBackend for CheckedFile<F> {
         self.sync()
     }
 
-    fn len(&self) -> io::Result<u64> {
-        self.file.len().inspect_err(|e| self.checksums.failed("measure a file", e))
+    fn len(&self) -> Result<u64, BackendError> {
+        self.file.len().map_err(|e| self.failed("measure a file", e))
     }
 
     // The other methods forward to the file.
 
-    fn close(&self) -> io::Result<()> {
+    fn close(&self) -> Result<(), BackendError> {
         self.file.close()
     }
 

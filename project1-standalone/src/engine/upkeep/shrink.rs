@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
-use redb::ReadableTableMetadata as _;
+use redb::{ReadableTable as _, ReadableTableMetadata as _};
 
 use super::{Current, replace};
 use crate::engine::open::{storage_error, sync_dir};
@@ -208,7 +208,7 @@ impl Engine {
         let Shrink::Copying(copy) = &*shrink else { return Ok(None) };
         let unreadable = |e: redb::StorageError| storage_error("copy a file", e.into());
         let (view, mut piece, mut last) = (self.snapshot()?, WriteBatch::new(), None);
-        for pair in view.table(cf)?.range::<&[u8]>((from, Bound::Unbounded)).map_err(unreadable)? {
+        for pair in view.table(cf)?.range((from, Bound::Unbounded)).map_err(unreadable)? {
             let (key, value) = pair.map_err(unreadable)?;
             piece.put(cf, key.value(), value.value());
             if piece.bytes() >= PIECE_BYTES {

@@ -270,7 +270,7 @@ impl<R: Raft, S: Storage> Driver<R, S> {
         let snapshot = self.next.snapshot.as_ref().and_then(wire::end_of);
         Ok(match (self.next.entries.iter().find(|entry| entry.index == index), snapshot) {
             (Some(entry), _) => Some(entry.term),
-            (None, Some(last)) => Some(last.term).filter(|_| last.index == index),
+            (None, Some(last)) => (last.index == index).then_some(last.term),
             (None, None) => self.store.term(index).ok().filter(|_| index <= self.last.index),
         })
     }

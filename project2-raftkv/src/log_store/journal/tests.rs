@@ -11,6 +11,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use proto::eraftpb::Entry;
+use redb::BackendError;
 
 use super::*;
 
@@ -61,30 +62,30 @@ impl Disk {
 }
 
 impl StorageBackend for Disk {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.lock().bytes.len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let at = usize::try_from(offset).map_err(io::Error::other)?;
         out.copy_from_slice(&self.lock().bytes[at..at + out.len()]);
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.lock().bytes.resize(usize::try_from(len).map_err(io::Error::other)?, 0);
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         if std::mem::take(&mut self.lock().fails_next_sync) {
-            return Err(io::Error::other("a failed sync"));
+            return Err(io::Error::other("a failed sync").into());
         }
         self.lock().unsynced.clear();
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let at = usize::try_from(offset).map_err(io::Error::other)?;
         let sectors = &mut *self.lock();
         for sector in at / SECTOR_BYTES..(at + data.len()).div_ceil(SECTOR_BYTES) {

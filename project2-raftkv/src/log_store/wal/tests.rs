@@ -95,7 +95,7 @@ fn open(dir: &Path) -> WalLog {
     let mut options = File::options();
     options.read(true).write(true).create(true).truncate(false);
     let journal = options.open(dir.join("raft.wal")).expect("it can be opened");
-    let journal = redb::backends::FileBackend::new(journal).expect("it is not open");
+    let journal = redb::backends::FileBackend::new(journal);
     WalLog::open(RedbLog::new(table), journal, JOURNAL_BYTES).expect("it is not damaged")
 }
 

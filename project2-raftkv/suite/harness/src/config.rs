@@ -49,7 +49,7 @@ impl StoreConfig {
 
     /// Returns the setup of a world with these stores.
     pub fn setup(&self) -> Setup {
-        let bytes = postcard::to_stdvec(self).expect("a plain struct has bytes");
+        let bytes = postcard::to_vec(self).expect("a plain struct has bytes");
         Setup::new(self.members.len() as u64, |_| bytes.clone())
     }
 
@@ -57,7 +57,7 @@ impl StoreConfig {
     ///
     /// # Errors
     /// The bytes are not from [`StoreConfig::setup`].
-    pub fn decode(bytes: &[u8]) -> Result<Self, postcard::Error> {
+    pub fn decode(bytes: &[u8]) -> Result<Self, impl std::error::Error + use<>> {
         postcard::from_bytes(bytes)
     }
 }

@@ -13,7 +13,7 @@ use raftkv::region::{FIRST_REGION as REGION, first_region};
 use raftkv::snapshot::{Install, SnapSource};
 use raftkv::{Result, keys};
 use raftkv_harness::scripted::{Job, MANY_KEYS, Report};
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 use sim::disk::RecordingDisk;
 use standalone::engine::{CF_DEFAULT, Durability, Engine, Options, WriteBatch};
 use standalone::keys::raw_key;
@@ -46,24 +46,24 @@ impl Disk {
 }
 
 impl StorageBackend for Disk {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.0.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.call()?.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.0.set_len(len)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.1.last_sync.store(self.1.made.load(Relaxed) + 1, Relaxed);
         self.call()?.sync_data()
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         // redb repeats some failed writes by itself. A failed sync always fails the commit.
         self.0.write(offset, data)
     }

@@ -1,7 +1,6 @@
 //! Runs the program of the book's last chapter, while a store dies.
 
 #[expect(dead_code, reason = "its `main` has the playground's usual address")]
-#[expect(clippy::result_large_err, reason = "the error is the client's")]
 mod program;
 
 use std::time::Duration;

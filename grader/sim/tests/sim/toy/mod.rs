@@ -68,13 +68,13 @@ pub struct Config {
 /// The setup of a world of toy stores.
 pub fn setup(count: u64, bug: Bug) -> Setup {
     let config = Config { members: (1..=count).collect(), bug, inline: false };
-    Setup::new(count, |_| postcard::to_stdvec(&config).unwrap())
+    Setup::new(count, |_| postcard::to_vec(&config).unwrap())
 }
 
 /// Like [`setup`], but the stores have no log writer.
 pub fn inline_setup(count: u64, bug: Bug) -> Setup {
     let config = Config { members: (1..=count).collect(), bug, inline: true };
-    Setup::new(count, |_| postcard::to_stdvec(&config).unwrap())
+    Setup::new(count, |_| postcard::to_vec(&config).unwrap())
 }
 
 /// An entry of the log: a command, or nothing for the first entry of a leader.
@@ -113,7 +113,7 @@ pub fn tight_lipped() -> Box<dyn Dialect> {
 
 impl Dialect for ToyDialect {
     fn request(&mut self, _: u64, op: &Op, _: NodeId) -> (String, Vec<u8>) {
-        ("toy".into(), postcard::to_stdvec(op).unwrap())
+        ("toy".into(), postcard::to_vec(op).unwrap())
     }
 
     fn answer(&mut self, _: u64, _: &Op, _: NodeId, response: &[u8]) -> Answer {

@@ -110,7 +110,7 @@ impl Store {
 
     fn send(&self, messages: Vec<(u64, Message)>) {
         for (to, message) in messages {
-            let bytes = postcard::to_stdvec(&message).unwrap().into();
+            let bytes = postcard::to_vec(&message).unwrap().into();
             self.recorder.note(Effect::Send { to, channel: Channel::Raft, bytes });
         }
     }
@@ -170,7 +170,7 @@ impl Store {
 
     fn reply(&self, id: u64, response: Response) {
         let reply =
-            || Effect::Reply { id, result: Ok(postcard::to_stdvec(&response).unwrap().into()) };
+            || Effect::Reply { id, result: Ok(postcard::to_vec(&response).unwrap().into()) };
         self.recorder.note(reply());
         if self.raft.bug() == Bug::AnswersTwice && matches!(response, Response::Done(_)) {
             self.recorder.note(reply());
@@ -228,7 +228,7 @@ impl Store {
         let entries: Vec<EntryView> = (from..=raft.last())
             .map(|index| {
                 let entry = &raft.log[usize::try_from(index).unwrap()];
-                let data = postcard::to_stdvec(&entry.command).unwrap();
+                let data = postcard::to_vec(&entry.command).unwrap();
                 EntryView { index, term: entry.term, digest: entry_digest(0, &data, &[]) }
             })
             .collect();

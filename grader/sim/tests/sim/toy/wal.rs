@@ -57,7 +57,7 @@ impl Wal {
     pub fn append(&mut self, records: &[Record]) -> std::io::Result<()> {
         let mut out = Vec::new();
         for record in records {
-            let payload = postcard::to_stdvec(record).unwrap();
+            let payload = postcard::to_vec(record).unwrap();
             self.chain = link(self.chain, &payload);
             out.extend(u32::try_from(payload.len()).unwrap().to_le_bytes());
             out.extend(self.chain.to_le_bytes());
@@ -66,6 +66,6 @@ impl Wal {
         self.disk.set_len(self.end + out.len() as u64)?;
         self.disk.write(self.end, &out)?;
         self.end += out.len() as u64;
-        self.disk.sync_data()
+        Ok(self.disk.sync_data()?)
     }
 }

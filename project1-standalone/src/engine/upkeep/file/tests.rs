@@ -34,26 +34,26 @@ impl Disk {
 }
 
 impl StorageBackend for Disk {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.cache.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         if mem::take(&mut lock(&self.medium).has_bad_sector) {
-            return Err(io::Error::other("a bad sector"));
+            return Err(io::Error::other("a bad sector").into());
         }
         self.cache.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.cache.set_len(len)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.cache.write(offset, data)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let mut medium = lock(&self.medium);
         medium.syncs += 1;
         let fails = medium.syncs == medium.failing;
@@ -67,7 +67,7 @@ impl StorageBackend for Disk {
                 _ => {}
             }
         }
-        if fails { Err(io::Error::other("a failed sync")) } else { Ok(()) }
+        if fails { Err(io::Error::other("a failed sync").into()) } else { Ok(()) }
     }
 }
 
@@ -170,7 +170,7 @@ fn one_failed_read_is_final() {
 
 #[test]
 fn a_failed_change_of_the_length_or_the_header_is_final() {
-    type Call = fn(&CheckedFile<RecordingDisk>) -> io::Result<()>;
+    type Call = fn(&CheckedFile<RecordingDisk>) -> Result<(), BackendError>;
     let calls: [Call; 2] = [
         |file| file.set_len(8192),
         |file| file.write(0, &[0; 320]).and_then(|()| file.sync_data()),

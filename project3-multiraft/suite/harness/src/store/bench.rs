@@ -165,7 +165,7 @@ impl<'w, 'a> Bench<'w, 'a> {
             seed: self.run.seed,
             tick: TICK,
             files: files.collect(),
-            config: postcard::to_stdvec(&self.config).unwrap_or_default().into(),
+            config: postcard::to_vec(&self.config).unwrap_or_default().into(),
         };
         self.input(Event::Open(Box::new(open)))
     }

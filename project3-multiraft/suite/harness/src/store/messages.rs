@@ -35,7 +35,7 @@ pub enum FromScheduler {
 impl ToScheduler {
     /// Encodes the message.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).unwrap_or_default()
+        postcard::to_vec(self).unwrap_or_default()
     }
 
     /// Decodes a message.
@@ -47,7 +47,7 @@ impl ToScheduler {
 impl FromScheduler {
     /// Encodes the message.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).unwrap_or_default()
+        postcard::to_vec(self).unwrap_or_default()
     }
 
     /// Decodes a message.

@@ -42,7 +42,7 @@ const DEFAULT_INTERVAL: Duration = Duration::from_secs(600);
 /// The default life time: how long old versions stay readable. Official clients do not hold the
 /// safe point for their snapshots, and some collect garbage themselves with a life time of hours.
 /// One day is long enough for both cases.
-const DEFAULT_LIFE_TIME: Duration = Duration::from_secs(86_400);
+const DEFAULT_LIFE_TIME: Duration = Duration::from_hours(24);
 
 /// The options of the collector.
 #[derive(clap::Args, Default)]

@@ -29,14 +29,14 @@ pub struct CoordinatorConfig {
 
 impl NodeConfig {
     fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).expect("a plain enum has bytes")
+        postcard::to_vec(self).expect("a plain enum has bytes")
     }
 
     /// Decodes the configuration that a [`Setup`] contains for a node.
     ///
     /// # Errors
     /// If the bytes are not a `NodeConfig`.
-    pub fn decode(bytes: &[u8]) -> Result<Self, postcard::Error> {
+    pub fn decode(bytes: &[u8]) -> Result<Self, impl std::error::Error + use<>> {
         postcard::from_bytes(bytes)
     }
 }

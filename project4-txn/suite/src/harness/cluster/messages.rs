@@ -69,7 +69,7 @@ pub enum TxnReport {
 
 /// Encodes a message.
 pub fn encode(message: &impl Serialize) -> ByteBuf {
-    postcard::to_stdvec(message).unwrap_or_default().into()
+    postcard::to_vec(message).unwrap_or_default().into()
 }
 
 /// Decodes a message, or returns `None` if the bytes are not one.

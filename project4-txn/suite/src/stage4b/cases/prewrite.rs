@@ -68,7 +68,7 @@ fn mutation_of_key(call: &Call) -> Option<&Mutation> {
 /// Returns the kind and the short value that the call has written: in a lock, or in the record of a
 /// one-phase commit.
 fn written(call: &Call) -> Option<(Kind, Option<&[u8]>)> {
-    let after = Some(call.key().1).filter(|_| is_free(call))?;
+    let after = is_free(call).then(|| call.key().1)?;
     if let Some(commit) = after.own_commit(START) {
         let write = &after.commits[&commit];
         return Some((write.kind, write.value.as_deref()));
@@ -155,7 +155,7 @@ const CHECKS: [Check<Call>; 14] = [
         "Locks a key that has passed its checks, and stores its new value. The finished lock goes \
          to `store_lock`.",
         |call| {
-            let (before, after) = Some(call.key()).filter(|_| is_free(call))?;
+            let (before, after) = is_free(call).then(|| call.key())?;
             if call.request.try_one_pc {
                 return Some(after.lock.is_none() && after.own_commit(START).is_some());
             }
