@@ -341,7 +341,9 @@ impl Workshop {
         };
         let limit = (!sources.iter().all(is_ours)).then_some(BUILD);
         let mut path = self.sysroot.join("bin").into_os_string();
-        path.push(":/usr/local/bin:/usr/bin:/bin");
+        // The system's linker comes first. One in /usr/local often leads to a folder such as /opt,
+        // which the sandbox does not show.
+        path.push(":/usr/bin:/bin:/usr/local/bin");
         let mut readable = vec![self.course_folder(), self.sandbox.helper.clone()];
         if !self.sysroot.starts_with("/usr") {
             readable.push(self.sysroot.clone());
