@@ -27,7 +27,12 @@ from_conda_forge() { # from_conda_forge PROGRAM VERSION: puts it on the PATH, or
 }
 
 # TiKV's Python client has no wheel for another version.
-python_of_the_client() { from_conda_forge python 3.11; }
+python_of_the_client() {
+    local path=$PATH
+    from_conda_forge python 3.11
+    PYTHON=$(command -v python)
+    export PYTHON PATH=$path
+}
 
 from_apt() { # from_apt PACKAGE...
     local as_root=()
@@ -185,7 +190,10 @@ quick.documented() { other_tests --test={class,main,play} -- documented::; }
 quick.bank() { other_tests --test main -- a_bank_under_kill_9_and_splits; }
 quick.released() { other_tests --test main -- cluster::released; }
 
-tests.others() { other_tests; }
+tests.others() {
+    python_of_the_client
+    other_tests
+}
 # With leases, PreVote and CheckQuorum.
 tests.extra() { TINYKV_EXTRA=1 cargo test --locked --no-fail-fast --test main; }
 tests.overload() { other_tests --test main -- cluster::overload --ignored; }
