@@ -15,7 +15,7 @@ const SETUP: &str = include_str!("../../../../../docs/src/setup.md");
 const ENDING: &str = include_str!("../../../../../docs/src/ending.md");
 
 const START: &str = "start ../transactions --checkpoint 4a --guided";
-const VIVA: &str = "viva ../transactions --seed 7";
+const VIVA: &str = "viva ../transactions --seed 7 --no-sandbox";
 
 const SOLVED: &str = "stages 1, 2AA, 2AB, 2AC, 2B, 2CA, 2CB, 3A, 3B and 3C";
 const STILL_SOLVED: &str = "stages 1, 2AB, 2AC, 2B, 2CA, 2CB, 3A, 3B and 3C";
