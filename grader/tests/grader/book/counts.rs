@@ -1,4 +1,4 @@
-//! Checks the numbers before "holes", "graded tests" and "known mistakes".
+//! Checks the numbers before "holes", "graded tests", "known mistakes" and "known bugs".
 //!
 //! In a stage's chapter, they count that chapter's stages. Elsewhere, they count the whole course,
 //! and only digits are checked. After "about" or "over", a number may be off by up to a fifth.
@@ -36,7 +36,7 @@ fn complaints(course: &Course, page: &str, text: &str) -> Vec<String> {
         let (what, actual): (&str, usize) = match words[at + 1..] {
             ["holes", ..] => ("holes", stages().map(|stage| stage.holes.len()).sum()),
             ["graded", "tests", ..] => ("tests", stages().map(|stage| stage.tests.len()).sum()),
-            ["known", "mistakes", ..] => ("mistakes", stages().map(bugs).sum()),
+            ["known", "mistakes" | "bugs", ..] => ("mistakes", stages().map(bugs).sum()),
             _ => continue,
         };
         let is_near = stated.abs_diff(actual) <= actual / 5;
@@ -67,6 +67,7 @@ fn a_wrong_count_is_refused() {
     let course = course();
     for (page, text) in [
         ("README.md", "They catch all 471 known\nmistakes."),
+        ("README.md", "They catch each of 471 known bugs."),
         ("README.md", "**1,100 graded tests** run."),
         ("README.md", "Over 9,000 graded tests run."),
         ("README.md", "You fill about 60 *holes*."),
