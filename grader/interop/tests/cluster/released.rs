@@ -14,9 +14,9 @@ use tikv_client::{
 };
 
 const FORMAT_1: [&str; 2] = ["b1f549f", "41ba338"];
-const FORMAT_2: [&str; 13] = [
+const FORMAT_2: [&str; 14] = [
     "2695d07", "adadcee1", "fafe28be", "c58a6ad5", "4e092756", "9162040c", "1633b413", "127f1f2b",
-    "14b3e0df", "2d283bbc", "49d9c37e", "159ec486", "3113fedf",
+    "14b3e0df", "2d283bbc", "49d9c37e", "159ec486", "3113fedf", "9315f637",
 ];
 
 fn unpack(name: &str) -> TempDir {
