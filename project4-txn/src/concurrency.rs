@@ -47,11 +47,6 @@
 //!   region is in sync, and the leader learns the scheduler's safe point before that. No leader
 //!   collects above the scheduler's safe point.
 //!
-//! # Deleting a range
-//!
-//! The handlers of a store also share the order between their commands and the deletions of ranges,
-//! which have no latches. See [`standalone::turns`].
-//!
 //! # Invariants
 //!
 //! - `max_ts` never decreases. It is never [`TimeStamp::MAX`], and never above the *horizon*, the
@@ -69,13 +64,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 
 use proto::kvrpcpb::KeyError;
-use standalone::turns::Turns;
 
 use crate::mvcc::key::encode;
 use crate::mvcc::{Lock, Reading};
 use crate::{Result, TimeStamp};
 #[cfg(feature = "server")]
-pub(crate) use oracle::{HorizonFuture, Oracle};
+pub(crate) use oracle::horizon_at;
+pub use oracle::{Oracle, TimestampFuture};
 
 /// The timestamps and memory locks of a store, shared by all its regions. Clones share the state.
 #[derive(Clone, Default)]
@@ -83,7 +78,6 @@ pub struct Concurrency {
     // A mutex, because handlers run on several threads and two steps of a prewrite must happen
     // together. It is held for a few map operations, never across an await.
     state: Arc<Mutex<State>>,
-    turns: Turns,
 }
 
 #[derive(Default)]
@@ -93,7 +87,7 @@ struct State {
     max_ts: TimeStamp,
     /// See [`Concurrency::raise_horizon`].
     horizon: Option<TimeStamp>,
-    oracle: Option<Arc<dyn oracle::Oracle>>,
+    oracle: Option<Arc<dyn Oracle>>,
     safe_point: TimeStamp,
     /// The scheduler's safe point, or `None` if this store has no scheduler.
     scheduler_safe_point: Option<TimeStamp>,
@@ -141,12 +135,7 @@ impl Concurrency {
     /// outcome, it opens no reader for that write's keys until the outcome is decided.
     pub fn in_cluster() -> Self {
         let state = State { is_in_cluster: true, ..State::default() };
-        Concurrency { state: Arc::new(Mutex::new(state)), turns: Turns::default() }
-    }
-
-    /// Returns the order between the commands of this store and its deletions of ranges.
-    pub(crate) fn turns(&self) -> &Turns {
-        &self.turns
+        Concurrency { state: Arc::new(Mutex::new(state)) }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

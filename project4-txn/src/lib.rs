@@ -65,4 +65,4 @@ pub use api::TxnApi;
 pub use concurrency::Concurrency;
 pub use error::{Error, Result};
 pub use timestamp::TimeStamp;
-pub use workarounds::{Caller, Cluster, Handlers, RegionLocks, Workarounds};
+pub use workarounds::{Caller, Handlers, Workarounds};

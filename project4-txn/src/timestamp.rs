@@ -24,6 +24,11 @@ impl TimeStamp {
         TimeStamp(number)
     }
 
+    /// Returns the first timestamp of a millisecond, or of the last possible one.
+    pub(crate) fn at_millis(millis: u64) -> Self {
+        TimeStamp(millis.min(TimeStamp::MAX.physical()) << LOGICAL_BITS)
+    }
+
     /// Returns the timestamp as a number.
     pub const fn get(self) -> u64 {
         self.0

@@ -72,6 +72,18 @@ impl<T: Topology, S: Storage> PdService<T, S> {
         let gc = Mutex::new(Gc { safe_point, txn_safe_point, holds: Holds::parse(&holds)? });
         Ok(PdService { inner: Arc::new(Inner { topology, ledger, tso, gc }), stop })
     }
+
+    /// Issues a timestamp, for a store in the same process.
+    pub async fn new_timestamp(&self) -> Result<u64, Status> {
+        let Timestamp { physical, logical, .. } = self.inner.timestamps(1).await?;
+        Ok((physical.cast_unsigned() << 18) + logical.cast_unsigned())
+    }
+}
+
+impl<T, S> Clone for PdService<T, S> {
+    fn clone(&self) -> Self {
+        PdService { inner: self.inner.clone(), stop: self.stop.clone() }
+    }
 }
 
 impl<T: Topology, S: Storage> Inner<T, S> {

@@ -15,6 +15,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use proto::kvrpcpb::{
     BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse,
     CheckTxnStatusRequest, CheckTxnStatusResponse, CommitRequest, Context, LockInfo,
+    ResolveLockRequest,
 };
 use standalone::Storage;
 
@@ -64,25 +65,13 @@ pub trait Elsewhere: Send + Sync + 'static {
 
     /// Sends CheckTxnStatus to the region of the request's primary, and adds the context. That
     /// region must answer as a server answers another store.
+    fn check_txn_status(&self, request: CheckTxnStatusRequest) -> Asking<CheckTxnStatusResponse>;
+
+    /// Sends ResolveLock to the regions of the request's keys, each with its own keys and context.
     ///
-    /// The default sends CheckSecondaryLocks for the primary instead. So it rolls back a primary
-    /// that is not prewritten, and reports a prewritten one as alive even if it has expired.
-    fn check_txn_status(&self, request: CheckTxnStatusRequest) -> Asking<CheckTxnStatusResponse> {
-        let asking = self.check_secondary_locks(request.lock_ts, vec![request.primary_key.into()]);
-        Box::pin(async move {
-            let answer = asking.await?.pop();
-            let mut answer =
-                answer.ok_or_else(|| later("the primary has not answered: retry".into()))?;
-            let lock_info = answer.locks.pop();
-            Ok(CheckTxnStatusResponse {
-                error: answer.error,
-                commit_version: answer.commit_ts,
-                lock_ttl: lock_info.as_ref().map_or(0, |lock| lock.lock_ttl),
-                lock_info,
-                ..Default::default()
-            })
-        })
-    }
+    /// # Errors
+    /// The first error in a response.
+    fn resolve_locks(&self, request: ResolveLockRequest) -> Asking<()>;
 }
 
 /// The transactions that this store is finishing. Clones share the state.
@@ -223,6 +212,15 @@ impl<S: Storage> TxnApi<S> {
         status.error.take().map_or(Ok(status), |error| Err(error.into()))
     }
 
+    /// Resolves locks in any regions. Returns `None` if this storage has all keys.
+    pub(crate) async fn resolve_elsewhere(
+        &self,
+        request: &ResolveLockRequest,
+    ) -> Option<Result<()>> {
+        let resolving = self.elsewhere.as_ref()?.resolve_locks(request.clone());
+        Some(self.within(WIDE_STEP_TIMEOUT_MS, resolving).await)
+    }
+
     /// Rolls back a primary that may be in another region.
     ///
     /// # Errors
@@ -279,11 +277,7 @@ impl<S: Storage> TxnApi<S> {
     }
 
     /// Waits this long for another region, and then fails with `StaleCommand`.
-    pub(crate) async fn within<T>(
-        &self,
-        millis: u64,
-        asking: impl Future<Output = Result<T>>,
-    ) -> Result<T> {
+    async fn within<T>(&self, millis: u64, asking: impl Future<Output = Result<T>>) -> Result<T> {
         let mut answer = Err(later("another region did not answer in time: retry".into()));
         let waiting = async { answer = asking.await };
         before(waiting, &mut self.timer.sleep(millis)).await;

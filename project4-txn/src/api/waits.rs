@@ -147,16 +147,21 @@ impl<S: Storage> TxnApi<S> {
     /// `StaleCommand`, if the oracle is silent for a second. The timestamp may be valid, so the
     /// client must retry.
     pub(super) async fn wait_for_horizon(&self, ts: u64) -> Result<()> {
-        if !self.concurrency.is_above_horizon(TimeStamp::new(ts)) {
-            return Ok(());
+        if self.concurrency.is_above_horizon(TimeStamp::new(ts)) {
+            self.timestamp().await?;
         }
-        let mut sleep = self.timer.sleep(ORACLE_TIMEOUT_MS);
-        if before(self.concurrency.ask_oracle(), &mut sleep).await {
-            return Ok(());
-        }
-        Err(later(format!(
-            "cannot check timestamp {ts}, because the oracle does not answer: retry"
-        )))
+        Ok(())
+    }
+
+    /// Returns a new timestamp of the oracle, or [`TimeStamp::MAX`] if this store has no oracle.
+    ///
+    /// # Errors
+    /// `StaleCommand`, if the oracle is silent for a second.
+    pub(crate) async fn timestamp(&self) -> Result<TimeStamp> {
+        let mut now = None;
+        let asking = async { now = Some(self.concurrency.ask_oracle().await) };
+        before(asking, &mut self.timer.sleep(ORACLE_TIMEOUT_MS)).await;
+        now.ok_or_else(|| later("the oracle does not answer this store: retry".into()))
     }
 }
 

@@ -18,7 +18,6 @@ use proto::kvrpcpb::{
 };
 use standalone::Storage;
 use standalone::storage::MAX_BATCH_LEN;
-use standalone::turns::{Kind, Span};
 
 use super::checks::{can_be_locked, check_prewrite, check_resolve};
 use super::{TxnApi, context};
@@ -42,17 +41,13 @@ struct NoAdditions;
 impl PrewriteRules for NoAdditions {}
 
 impl<S: Storage> TxnApi<S> {
-    /// Calls `execute`, while no range with one of these keys is being deleted. Every command must
-    /// come through here: see [`standalone::turns`].
+    /// Calls `execute`, which is private to this module.
     pub(crate) async fn run_command<K: AsRef<[u8]>, R: Send>(
         &self,
         context: &Context,
         keys: impl IntoIterator<Item = K>,
         decide: impl FnOnce(&MvccReader) -> Result<Decided<R>> + Send,
     ) -> Result<R> {
-        let keys: Vec<K> = keys.into_iter().collect();
-        let span = Span::of(keys.iter().map(K::as_ref));
-        let _turn = self.concurrency.turns().take(Kind::Dependent, span).await;
         self.execute(context, keys, decide).await
     }
 

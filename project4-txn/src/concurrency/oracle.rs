@@ -15,20 +15,26 @@ use std::pin::Pin;
 use super::Concurrency;
 use crate::TimeStamp;
 
-/// The future of [`Oracle::horizon`].
-pub(crate) type HorizonFuture<'a> = Pin<Box<dyn Future<Output = TimeStamp> + Send + 'a>>;
+/// The margin for differences between clocks, in milliseconds.
+const CLOCK_SKEW_MARGIN_MS: u64 = 10_000;
+
+/// The future of [`Oracle::timestamp`].
+pub type TimestampFuture<'a> = Pin<Box<dyn Future<Output = TimeStamp> + Send + 'a>>;
 
 /// The source of timestamps, as a store sees it.
-pub(crate) trait Oracle: Send + Sync + 'static {
-    /// Returns a timestamp that is at least as large as each one issued before this call. It keeps
-    /// asking until it has an answer, so the caller sets the time limit.
-    fn horizon(&self) -> HorizonFuture<'_>;
+pub trait Oracle: Send + Sync + 'static {
+    /// Returns a new timestamp. It keeps asking until it has one, so the caller sets the time limit.
+    fn timestamp(&self) -> TimestampFuture<'_>;
+}
+
+/// Returns the horizon for an oracle that is at this millisecond.
+pub(crate) fn horizon_at(millis: u64) -> TimeStamp {
+    TimeStamp::at_millis(millis.saturating_add(CLOCK_SKEW_MARGIN_MS))
 }
 
 impl Concurrency {
-    /// Sets the oracle that [`Concurrency::ask_oracle`] asks.
-    #[cfg(any(feature = "server", test))]
-    pub(crate) fn set_oracle(&self, oracle: impl Oracle) {
+    /// Sets the oracle, which the store then asks about timestamps above its horizon.
+    pub fn set_oracle(&self, oracle: impl Oracle) {
         self.state().oracle = Some(std::sync::Arc::new(oracle));
     }
 
@@ -42,12 +48,12 @@ impl Concurrency {
         ts != TimeStamp::MAX && ts > horizon
     }
 
-    /// Raises the horizon to the oracle's present time. An older timestamp that is still above the
-    /// horizon afterwards is invalid. Without an oracle, this does nothing.
-    pub(crate) async fn ask_oracle(&self) {
-        let oracle = self.state().oracle.clone();
-        if let Some(oracle) = oracle {
-            self.raise_horizon(oracle.horizon().await);
-        }
+    /// Returns a new timestamp, and raises the horizon with it. An older timestamp that is still above
+    /// the horizon afterwards is invalid. Without an oracle, this returns [`TimeStamp::MAX`].
+    pub(crate) async fn ask_oracle(&self) -> TimeStamp {
+        let Some(oracle) = self.state().oracle.clone() else { return TimeStamp::MAX };
+        let now = oracle.timestamp().await;
+        self.raise_horizon(horizon_at(now.physical()));
+        now
     }
 }

@@ -57,9 +57,9 @@ fn serve(
     let latches = Latches::new();
     let raw = RawApi::new(storage.clone(), latches.clone(), Arc::new(SystemClock));
     let connections = Connections::new(store, stores, pd.clone(), links);
-    let all = AllRegions { pd: pd.clone(), connections: connections.clone() };
+    let all = Detours::new(AllRegions { pd: pd.clone(), connections: connections.clone() });
     let txn = TxnApi::new(storage, latches.clone(), concurrency.clone(), Arc::new(TokioTimer))
-        .with_elsewhere(Arc::new(Detours::new(all.clone())));
+        .with_elsewhere(Arc::new(all.clone()));
     held::register(&registry, &concurrency, latches, txn.lock_waits().clone())
         .expect("a store's registry is its own");
     if !pd.is_raw_only() {

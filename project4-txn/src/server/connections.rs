@@ -12,12 +12,10 @@ use multiraft::raftstore::server::{Links, Pd, Stores};
 use proto::kvrpcpb::{
     BatchRollbackRequest, BatchRollbackResponse, CheckSecondaryLocksRequest,
     CheckSecondaryLocksResponse, CheckTxnStatusRequest, CheckTxnStatusResponse, DeleteRangeRequest,
-    DeleteRangeResponse, ResolveLockRequest, ResolveLockResponse, ScanLockRequest,
-    ScanLockResponse,
+    DeleteRangeResponse, ResolveLockRequest, ResolveLockResponse,
 };
 use proto::tikvpb::tikv_client::TikvClient;
 use proto::tikvpb::tikv_server::Tikv;
-use standalone::server::net::OWN_AGENT;
 use standalone::server::{MAX_REQUEST_LEN, Stop, task};
 use tokio::time::{Instant, timeout};
 use tonic::metadata::MetadataValue;
@@ -26,9 +24,9 @@ use tonic::{Request, Status};
 
 use crate::Caller;
 
-/// The time limit for a call about a transaction. Most callers give up earlier. For the others, a
+/// The time limit for a call. Most callers give up earlier. For the others, a
 /// repeated call would only add to the load of a slow store.
-const TRANSACTION_CALL_TIMEOUT: Duration = Duration::from_secs(5);
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The time after which a new connection is opened. So one that hangs, or leads to an old address,
 /// needs no other detection.
@@ -43,21 +41,14 @@ pub(super) struct Connections {
     stores: Stores,
     pd: Pd,
     links: Links,
-    /// The connections for calls about transactions, and the times at which they were opened, by the
+    /// The connections, and the times at which they were opened, by the
     /// id of the store.
     recent: Arc<Mutex<BTreeMap<u64, (Connection, Instant)>>>,
 }
 
 /// The way to one store. Its first call opens it.
 #[derive(Clone)]
-pub(super) struct Connection {
-    target: Target,
-    user_agent: &'static str,
-    call_timeout: Duration,
-}
-
-#[derive(Clone)]
-enum Target {
+pub(super) enum Connection {
     ThisStore(Weak<dyn Tikv>),
     OtherStore(TikvClient<Channel>),
 }
@@ -84,8 +75,8 @@ impl Connections {
         self.stores.others().into_keys().collect()
     }
 
-    /// Returns a connection for calls about transactions. There can be many, so it is reused.
-    pub(super) fn for_transactions(&self, store_id: u64) -> Result<Connection, Status> {
+    /// Returns a connection to a store. There can be many calls, so it is reused.
+    pub(super) fn to(&self, store_id: u64) -> Result<Connection, Status> {
         if self.links.are_cut(self.own_store_id, store_id) {
             return Err(Status::unavailable(format!("the link to store {store_id} is cut")));
         }
@@ -95,36 +86,21 @@ impl Connections {
         if let Some((connection, _)) = recent.get(&store_id) {
             return Ok(connection.clone());
         }
-        let connection = self.open(store_id, Caller::STORE_AGENT, TRANSACTION_CALL_TIMEOUT)?;
+        let connection = self.open(store_id)?;
         recent.insert(store_id, (connection.clone(), Instant::now()));
         Ok(connection)
     }
 
-    /// Returns a new connection for the deletion of a range.
-    pub(super) fn for_deletion(
-        &self,
-        store_id: u64,
-        limit: Duration,
-    ) -> Result<Connection, Status> {
-        self.open(store_id, OWN_AGENT, limit)
-    }
-
-    fn open(
-        &self,
-        store_id: u64,
-        user_agent: &'static str,
-        call_timeout: Duration,
-    ) -> Result<Connection, Status> {
+    fn open(&self, store_id: u64) -> Result<Connection, Status> {
         let unknown = || Status::unavailable(format!("store {store_id} is not known yet: retry"));
-        let target = if store_id == self.own_store_id {
-            Target::ThisStore(self.own_service.get().cloned().ok_or_else(unknown)?)
-        } else {
-            let address = self.stores.others().remove(&store_id).ok_or_else(unknown)?;
-            let endpoint = self.pd.endpoint(&address).and_then(|to| to.user_agent(user_agent));
-            let channel = endpoint.map_err(|e| Status::unavailable(e.to_string()))?.connect_lazy();
-            Target::OtherStore(TikvClient::new(channel).max_decoding_message_size(MAX_REQUEST_LEN))
-        };
-        Ok(Connection { target, user_agent, call_timeout })
+        if store_id == self.own_store_id {
+            return self.own_service.get().cloned().map(Connection::ThisStore).ok_or_else(unknown);
+        }
+        let address = self.stores.others().remove(&store_id).ok_or_else(unknown)?;
+        let endpoint = self.pd.endpoint(&address).and_then(|to| to.user_agent(Caller::STORE_AGENT));
+        let channel = endpoint.map_err(|e| Status::unavailable(e.to_string()))?.connect_lazy();
+        let client = TikvClient::new(channel).max_decoding_message_size(MAX_REQUEST_LEN);
+        Ok(Connection::OtherStore(client))
     }
 }
 
@@ -133,16 +109,16 @@ macro_rules! calls {
         impl Connection {
             $(pub(super) async fn $method(self, request: $request) -> Result<$response, Status> {
                 let call = async {
-                    match self.target {
-                        Target::OtherStore(mut store) => store.$method(request).await,
-                        Target::ThisStore(service) => {
+                    match self {
+                        Connection::OtherStore(mut store) => store.$method(request).await,
+                        Connection::ThisStore(service) => {
                             let service = service.upgrade().ok_or_else(stopping)?;
-                            service.$method(sent_by(self.user_agent, request)).await
+                            service.$method(sent_by_store(request)).await
                         }
                     }
                 };
                 let late = |_| Status::deadline_exceeded("the store has not answered in time");
-                Ok(timeout(self.call_timeout, call).await.map_err(late)??.into_inner())
+                Ok(timeout(CALL_TIMEOUT, call).await.map_err(late)??.into_inner())
             })+
         }
     };
@@ -154,15 +130,14 @@ calls! {
     kv_check_txn_status(CheckTxnStatusRequest) -> CheckTxnStatusResponse;
     kv_delete_range(DeleteRangeRequest) -> DeleteRangeResponse;
     kv_resolve_lock(ResolveLockRequest) -> ResolveLockResponse;
-    kv_scan_lock(ScanLockRequest) -> ScanLockResponse;
 }
 
 fn stopping() -> Status {
     Status::unavailable("the store is going down")
 }
 
-fn sent_by<T>(user_agent: &'static str, message: T) -> Request<T> {
+fn sent_by_store<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
-    request.metadata_mut().insert("user-agent", MetadataValue::from_static(user_agent));
+    request.metadata_mut().insert("user-agent", MetadataValue::from_static(Caller::STORE_AGENT));
     request
 }

@@ -1,4 +1,4 @@
-//! A store's questions about a transaction, which take a detour if the direct way is silent.
+//! A store's calls to other regions, which take a detour if the direct way is silent.
 //!
 //! Clients may reach every store while the link between two stores is cut, or the link from one of
 //! them to the scheduler. A lock would then stay for the whole cut, because its store cannot ask its
@@ -16,14 +16,15 @@ use std::time::Duration;
 
 use proto::kvrpcpb::{
     BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse,
-    CheckTxnStatusRequest, CheckTxnStatusResponse, Context,
+    CheckTxnStatusRequest, CheckTxnStatusResponse, Context, DeleteRangeRequest,
+    DeleteRangeResponse, ResolveLockRequest,
 };
 use proto::metapb::Peer;
 use tokio::time::sleep;
 use tonic::Status;
 
 use super::connections::Connection;
-use super::remote_regions::{AllRegions, accept, accept_check};
+use super::remote_regions::{AllRegions, accept, accept_check, accept_deletion, accept_resolve};
 use crate::api::{Asking, Elsewhere};
 
 /// The wait before the first detour, and between it and the second. Both must fit into the second
@@ -43,7 +44,7 @@ pub(super) fn of_detour(context: Option<&Context>) -> Option<Context> {
 /// Access to all regions, directly and through other stores.
 #[derive(Clone)]
 pub(super) struct Detours {
-    regions: AllRegions,
+    pub(super) regions: AllRegions,
     /// Makes the other stores take turns, since some may be down.
     questions: Arc<AtomicUsize>,
 }
@@ -77,10 +78,21 @@ impl Detours {
         }
     }
 
+    /// Works like [`AllRegions::delete_range`].
+    pub(super) async fn delete_range(&self, request: &DeleteRangeRequest) -> DeleteRangeResponse {
+        let task_id = request.context.as_ref().map_or(0, |context| context.task_id);
+        let through = |store: Connection, context: Option<Context>| {
+            let context = context.map(|context| Context { task_id, ..context });
+            let request = DeleteRangeRequest { context, ..request.clone() };
+            async { accept_deletion(store.kv_delete_range(request).await?) }
+        };
+        self.first_answer(self.regions.delete_range(request), through).await
+    }
+
     fn other_store(&self, turn: usize) -> Option<Connection> {
         let others = self.regions.connections.others();
         let store_id = others[turn.checked_rem(others.len())?];
-        self.regions.connections.for_transactions(store_id).ok()
+        self.regions.connections.to(store_id).ok()
     }
 
     fn context(&self) -> Context {
@@ -138,6 +150,18 @@ impl Elsewhere for Detours {
                 }
             };
             Ok(this.first_answer(this.regions.check_txn_status(&request), through).await)
+        })
+    }
+
+    fn resolve_locks(&self, request: ResolveLockRequest) -> Asking<()> {
+        let this = self.clone();
+        Box::pin(async move {
+            let through = |store: Connection, context| {
+                let request = ResolveLockRequest { context, ..request.clone() };
+                async { accept_resolve(store.kv_resolve_lock(request).await?) }
+            };
+            let answer = this.first_answer(this.regions.resolve_lock(&request), through).await;
+            answer.error.map_or(Ok(()), |error| Err(error.into()))
         })
     }
 }

@@ -21,26 +21,17 @@ use std::time::{Duration, Instant};
 
 use multiraft::raftstore::server::Pd;
 use standalone::Storage;
-use standalone::pd::{Entry, Ledger};
-use standalone::server::{Stop, SystemClock};
-use tokio::time::sleep;
+use standalone::pd::{PdService, Topology};
+use standalone::server::Stop;
 
 use super::last_timestamp::LastTimestamp;
-use super::leaderships::{RETRY_INTERVAL, timestamp};
-use crate::concurrency::{HorizonFuture, Oracle};
+use super::leaderships::timestamp;
+use super::remote_regions::insist;
+use crate::concurrency::{Oracle, TimestampFuture, horizon_at};
 use crate::{Concurrency, TimeStamp};
 
 /// The interval between two regular requests for the oracle's time.
 const ORACLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The margin for differences between clocks, in milliseconds.
-const CLOCK_SKEW_MARGIN_MS: u64 = 10_000;
-
-/// Returns the horizon for an oracle that is at this millisecond.
-fn horizon_at(millis: u64) -> TimeStamp {
-    let with_slack = millis.saturating_add(CLOCK_SKEW_MARGIN_MS);
-    TimeStamp::new(with_slack.min(u64::MAX >> 18) << 18)
-}
 
 /// The oracle's time, and the moment at which it was known.
 #[derive(Clone, Copy)]
@@ -76,50 +67,14 @@ pub(super) async fn follow(concurrency: Concurrency, pd: Pd, mut seen: LastTimes
 
 /// The oracle of a cluster is its scheduler.
 impl Oracle for Pd {
-    fn horizon(&self) -> HorizonFuture<'_> {
-        Box::pin(async move {
-            loop {
-                match timestamp(self).await {
-                    Ok(ts) => return horizon_at(ts.physical()),
-                    Err(status) => tracing::debug!(error = status.message(), "no timestamp yet"),
-                }
-                sleep(RETRY_INTERVAL).await;
-            }
-        })
+    fn timestamp(&self) -> TimestampFuture<'_> {
+        Box::pin(insist(|| timestamp(self)))
     }
 }
 
-/// The oracle in this process follows the machine's clock, but stays ahead if that clock jumps back.
-/// Its saved bound is above all its timestamps, also then.
-impl<S: Storage> Oracle for Ledger<S> {
-    fn horizon(&self) -> HorizonFuture<'_> {
-        Box::pin(async move {
-            loop {
-                match self.load(Entry::TsoBound).await {
-                    Ok(bound) => return horizon_at(bound.max(SystemClock.unix_millis())),
-                    Err(error) => tracing::debug!(%error, "cannot read the oracle's bound"),
-                }
-                sleep(RETRY_INTERVAL).await;
-            }
-        })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use standalone::storage::MemStorage;
-
-    use super::*;
-
-    /// The clock has jumped an hour ahead and back, and the oracle has issued timestamps in between.
-    #[tokio::test]
-    async fn the_horizon_of_one_store_covers_an_oracle_that_is_ahead_of_the_clock() {
-        let ledger = Ledger::new(Arc::new(MemStorage::default()));
-        let in_an_hour = SystemClock.unix_millis() + 3_600_000;
-        assert!(ledger.horizon().await.physical() < in_an_hour);
-        ledger.save(Entry::TsoBound, in_an_hour).await.unwrap();
-        assert!(ledger.horizon().await.physical() >= in_an_hour);
+/// A single server has the oracle in its own process.
+impl<T: Topology, S: Storage> Oracle for PdService<T, S> {
+    fn timestamp(&self) -> TimestampFuture<'_> {
+        Box::pin(async { insist(|| self.new_timestamp()).await.into() })
     }
 }

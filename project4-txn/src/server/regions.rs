@@ -1,12 +1,11 @@
 //! Calls about regions that are not transactions: splitting a region, and destroying a range in all
 //! its regions.
 
+use std::time::Duration;
+
 use multiraft::raftstore::keys;
 use multiraft::raftstore::server::{Inputs, Pd};
-use proto::kvrpcpb::{
-    Context, SplitRegionRequest, SplitRegionResponse, UnsafeDestroyRangeRequest,
-    UnsafeDestroyRangeResponse,
-};
+use proto::kvrpcpb::{Context, DeleteRangeRequest, SplitRegionRequest, SplitRegionResponse};
 use proto::metapb::Region;
 use proto::pdpb::AskBatchSplitRequest;
 use proto::raft_cmdpb::{
@@ -17,11 +16,16 @@ use raftkv::storage::{Inbox as _, Shortage};
 use raftkv::store::Request;
 use raftkv::{Refusal, cmd};
 use standalone::Error;
+use tokio::time::timeout;
 use tonic::Status;
 
+use super::detours::Detours;
 use super::leaderships::Leaderships;
-use super::remote_regions::AllRegions;
+use crate::TimeStamp;
 use crate::mvcc::key;
+
+/// The time limit for deleting one portion of a range, with all attempts.
+const PORTION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The store's access to its regions.
 pub(super) struct Regions {
@@ -29,7 +33,7 @@ pub(super) struct Regions {
     pub(super) inputs: Inputs,
     pub(super) pd: Pd,
     pub(super) leaderships: Leaderships,
-    pub(super) all: AllRegions,
+    pub(super) all: Detours,
 }
 
 impl Regions {
@@ -124,22 +128,41 @@ impl Regions {
         }
     }
 
-    /// Destroys a range through the leaders of all its regions, wherever they are. The client sends
-    /// the request to every store, and in TiKV each one deletes its own copies. If each did only the
-    /// regions that it leads, a leader could move to a store that has already answered.
+    /// Deletes a range through the leaders of all its regions, one after the other, and spares the
+    /// transactions that began after `cutoff`.
+    ///
+    /// The client sends UnsafeDestroyRange to every store, and in TiKV each one deletes its own copies.
+    /// If each did only the regions that it leads, a leader could move to a store that has already
+    /// answered. So the stores all call the same leaders, which do the work once.
     ///
     /// # Errors
-    /// The context is refused, or a region has not deleted its part.
+    /// The context is refused, or a region has not deleted its part. Earlier parts stay deleted.
     pub(super) async fn destroy(
         &self,
-        request: &UnsafeDestroyRangeRequest,
-    ) -> crate::Result<UnsafeDestroyRangeResponse> {
-        self.check(request.context.as_ref())?;
-        self.all
-            .delete_range(&request.start_key, &request.end_key)
-            .await
-            .map_err(Error::Refused)?;
-        Ok(UnsafeDestroyRangeResponse::default())
+        mut part: DeleteRangeRequest,
+        cutoff: TimeStamp,
+    ) -> Result<(), Error> {
+        self.check(part.context.as_ref())?;
+        part.context = Some(Context { task_id: cutoff.get(), ..Default::default() });
+        let end = part.end_key.clone();
+        loop {
+            let portion = async {
+                part.end_key = self.all.regions.end_of_first_part(&part.start_key, &end).await;
+                self.all.delete_range(&part).await
+            };
+            let answer = timeout(PORTION_TIMEOUT, portion).await.map_err(|_| {
+                Error::Refused(format!(
+                    "the region of {} has not answered for {PORTION_TIMEOUT:?}: call again",
+                    part.start_key.escape_ascii()
+                ))
+            })?;
+            match answer.region_error {
+                Some(_) => {}
+                None if !answer.error.is_empty() => return Err(Error::Refused(answer.error)),
+                None if part.end_key == end => return Ok(()),
+                None => part.start_key = part.end_key.clone(),
+            }
+        }
     }
 
     /// Checks the context of a call that does not pass it to the storage.

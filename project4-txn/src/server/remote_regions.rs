@@ -13,26 +13,21 @@ use proto::errorpb;
 use proto::kvrpcpb::{
     BatchRollbackRequest, BatchRollbackResponse, CheckSecondaryLocksRequest,
     CheckSecondaryLocksResponse, CheckTxnStatusRequest, CheckTxnStatusResponse, Context,
-    DeleteRangeRequest, KeyError, ResolveLockRequest, ScanLockRequest,
+    DeleteRangeRequest, DeleteRangeResponse, ResolveLockRequest, ResolveLockResponse,
 };
 use proto::metapb::Region;
 use proto::pdpb::GetRegionRequest;
 use standalone::raw::MAX_KEY_LEN;
 use standalone::server::MAX_REQUEST_LEN;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tonic::Status;
 
 use super::connections::Connections;
-use super::leaderships::timestamp;
-use crate::api::Asking;
 use crate::mvcc::key::{decode, encode};
-use crate::{Cluster, RegionLocks, TimeStamp};
+use crate::workarounds::call_again;
 
 /// The time between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
-
-/// The time limit for deleting a range in one region, with all attempts.
-const DELETE_RANGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The maximum number of keys in one call. The response repeats each key and its primary. With this
 /// limit, it never exceeds this client's maximum message size, however long the keys are.
@@ -57,6 +52,16 @@ impl Leader {
     fn count_own(&self, keys: &[Bytes]) -> usize {
         let end = &self.region.end_key[..];
         keys.partition_point(|key| end.is_empty() || &encode(key)[..] < end)
+    }
+
+    /// Returns the user key `end`, or the end of the region if that is lower. Empty means no bound.
+    fn limit(&self, end: &Bytes) -> Result<Bytes, Status> {
+        let own_end = &self.region.end_key[..];
+        if own_end.is_empty() || (!end.is_empty() && &encode(end)[..] <= own_end) {
+            return Ok(end.clone());
+        }
+        let (key, _) = decode(own_end).map_err(|error| Status::internal(error.to_string()))?;
+        Ok(key.into())
     }
 }
 
@@ -141,7 +146,7 @@ impl AllRegions {
         let count = leader.count_own(keys).min(MAX_KEYS_PER_CALL);
         let keys = keys[..count].to_vec();
         let request = CheckSecondaryLocksRequest { context: leader.context, keys, start_version };
-        let store = self.connections.for_transactions(leader.store_id)?;
+        let store = self.connections.to(leader.store_id)?;
         Ok((count, accept_check(store.kv_check_secondary_locks(request).await?)?))
     }
 
@@ -151,7 +156,7 @@ impl AllRegions {
         insist(|| async {
             let Leader { store_id, context, .. } = self.leader(&key).await?;
             let request = BatchRollbackRequest { context, ..request.clone() };
-            let store = self.connections.for_transactions(store_id)?;
+            let store = self.connections.to(store_id)?;
             let answer = store.kv_batch_rollback(request).await?;
             accept(answer.region_error.as_ref()).map(|()| answer)
         })
@@ -166,110 +171,64 @@ impl AllRegions {
         insist(|| async {
             let Leader { store_id, context, .. } = self.leader(&request.primary_key).await?;
             let request = CheckTxnStatusRequest { context, ..request.clone() };
-            let store = self.connections.for_transactions(store_id)?;
+            let store = self.connections.to(store_id)?;
             let answer = store.kv_check_txn_status(request).await?;
             accept(answer.region_error.as_ref()).map(|()| answer)
         })
         .await
     }
 
+    /// Resolves the locks on keys in any regions, and answers as if they were in one.
+    pub(super) async fn resolve_lock(&self, request: &ResolveLockRequest) -> ResolveLockResponse {
+        let mut keys = request.keys.clone();
+        keys.sort();
+        let (mut rest, mut answer) = (&keys[..], ResolveLockResponse::default());
+        while !rest.is_empty() && answer.error.is_none() {
+            let count;
+            (count, answer) = insist(|| self.resolve_first(request, rest)).await;
+            rest = &rest[count..];
+        }
+        answer
+    }
+
     /// Resolves the locks on the first of these sorted keys that share a region, up to
-    /// [`MAX_KEYS_PER_CALL`]. Returns the number of these keys, and the error in the response.
+    /// [`MAX_KEYS_PER_CALL`]. Returns the number of these keys and the response.
     async fn resolve_first(
         &self,
         request: &ResolveLockRequest,
         keys: &[Bytes],
-    ) -> Result<(usize, Option<KeyError>), Status> {
+    ) -> Result<(usize, ResolveLockResponse), Status> {
         let leader = self.leader(&keys[0]).await?;
         let count = leader.count_own(keys).min(MAX_KEYS_PER_CALL);
         let keys = keys[..count].to_vec();
         let request = ResolveLockRequest { context: leader.context, keys, ..request.clone() };
-        let store = self.connections.for_transactions(leader.store_id)?;
-        let answer = store.kv_resolve_lock(request).await?;
-        // A refusal is repeated as a region error.
-        if answer.error.is_none() {
-            accept(answer.region_error.as_ref())?;
-        }
-        Ok((count, answer.error))
+        let store = self.connections.to(leader.store_id)?;
+        Ok((count, accept_resolve(store.kv_resolve_lock(request).await?)?))
     }
 
-    async fn scan_locks_once(&self, request: &ScanLockRequest) -> Result<RegionLocks, Status> {
-        let Leader { store_id, context, region } = self.leader(&request.start_key).await?;
-        let request = ScanLockRequest { context, ..request.clone() };
-        let response = self.connections.for_transactions(store_id)?.kv_scan_lock(request).await?;
-        accept(response.region_error.as_ref())?;
-        let end = Some(&region.end_key).filter(|end| !end.is_empty());
-        let next = end.map(|end| decode(end)).transpose();
-        let next = next.map_err(|error| Status::internal(error.to_string()))?;
-        Ok(RegionLocks { response, next_key: next.map(|(key, _)| key) })
+    /// Returns the end of the part of `[start, end)` that is in the region of `start`.
+    pub(super) async fn end_of_first_part(&self, start: &[u8], end: &Bytes) -> Bytes {
+        insist(|| async { self.leader(start).await?.limit(end) }).await
     }
 
-    /// Deletes the user's range `[start, end)`, one region after the other. An empty `end` means no
-    /// bound.
-    ///
-    /// # Errors
-    /// The reason why a region has not deleted its part. Earlier parts stay deleted.
-    pub(super) async fn delete_range(&self, start: &[u8], end: &[u8]) -> Result<(), String> {
-        let mut from = start.to_vec();
-        while end.is_empty() || from[..] < *end {
-            let deleted =
-                timeout(DELETE_RANGE_TIMEOUT, insist(|| self.delete_first(&from, end))).await;
-            let (region, refusal) = deleted.map_err(|_| {
-                let at = from.escape_ascii();
-                format!(
-                    "the region of {at} has not answered for {DELETE_RANGE_TIMEOUT:?}: send the \
-                     request again"
-                )
-            })?;
-            if !refusal.is_empty() {
-                return Err(refusal);
+    /// Deletes the next portion of a range in one region. The only region error in the answer is
+    /// [`call_again`].
+    pub(super) async fn delete_range(&self, request: &DeleteRangeRequest) -> DeleteRangeResponse {
+        let task_id = request.context.as_ref().map_or(0, |context| context.task_id);
+        insist(|| async {
+            let leader = self.leader(&request.start_key).await?;
+            // After a split, the caller must divide its range again.
+            if leader.limit(&request.end_key)? != request.end_key {
+                return Ok(DeleteRangeResponse {
+                    region_error: Some(call_again()),
+                    ..Default::default()
+                });
             }
-            if region.end_key.is_empty() {
-                break;
-            }
-            (from, _) = decode(&region.end_key).map_err(|error| error.to_string())?;
-        }
-        Ok(())
-    }
-
-    /// Deletes the part of a range in the region of `start`. Returns that region, and the `error` of
-    /// its answer.
-    async fn delete_first(&self, start: &[u8], end: &[u8]) -> Result<(Region, String), Status> {
-        let Leader { store_id, context, region } = self.leader(start).await?;
-        let store = self.connections.for_deletion(store_id, DELETE_RANGE_TIMEOUT)?;
-        let (start_key, end_key) = (start.to_vec().into(), end.to_vec().into());
-        let request = DeleteRangeRequest { context, start_key, end_key, notify_only: false };
-        let answer = store.kv_delete_range(request).await?;
-        accept(answer.region_error.as_ref())?;
-        Ok((region, answer.error))
-    }
-}
-
-impl Cluster for AllRegions {
-    fn timestamp(&self) -> Asking<TimeStamp> {
-        let pd = self.pd.clone();
-        Box::pin(async move { Ok(insist(|| timestamp(&pd)).await) })
-    }
-
-    fn scan_locks(&self, request: ScanLockRequest) -> Asking<RegionLocks> {
-        let regions = self.clone();
-        Box::pin(async move { Ok(insist(|| regions.scan_locks_once(&request)).await) })
-    }
-
-    fn resolve_locks(&self, mut request: ResolveLockRequest) -> Asking<()> {
-        let regions = self.clone();
-        Box::pin(async move {
-            let mut keys = std::mem::take(&mut request.keys);
-            keys.sort();
-            let mut rest = &keys[..];
-            while !rest.is_empty() {
-                match insist(|| regions.resolve_first(&request, rest)).await {
-                    (_, Some(error)) => return Err(error.into()),
-                    (count, None) => rest = &rest[count..],
-                }
-            }
-            Ok(())
+            let context = leader.context.map(|context| Context { task_id, ..context });
+            let request = DeleteRangeRequest { context, ..request.clone() };
+            accept_deletion(self.connections.to(leader.store_id)?.kv_delete_range(request).await?)
         })
+        .await
     }
 }
 
@@ -290,12 +249,24 @@ pub(super) fn accept_check(
     }
 }
 
+/// Works like [`accept`] for a ResolveLock, whose refusal is also repeated as a region error.
+pub(super) fn accept_resolve(answer: ResolveLockResponse) -> Result<ResolveLockResponse, Status> {
+    accept(answer.region_error.as_ref().filter(|_| answer.error.is_none())).map(|()| answer)
+}
+
+/// Works like [`accept`] for a deletion, but accepts [`call_again`].
+pub(super) fn accept_deletion(answer: DeleteRangeResponse) -> Result<DeleteRangeResponse, Status> {
+    accept(answer.region_error.as_ref().filter(|it| it.server_is_busy.is_none())).map(|()| answer)
+}
+
 /// Repeats a call until it succeeds. To stop, drop the future.
-async fn insist<T, F: Future<Output = Result<T, Status>>>(mut ask: impl FnMut() -> F) -> T {
+pub(super) async fn insist<T, F: Future<Output = Result<T, Status>>>(
+    mut ask: impl FnMut() -> F,
+) -> T {
     loop {
         match ask().await {
             Ok(answer) => return answer,
-            Err(status) => tracing::debug!(error = status.message(), "call to a region failed"),
+            Err(status) => tracing::debug!(error = status.message(), "a call failed: will retry"),
         }
         sleep(RETRY_INTERVAL).await;
     }

@@ -15,6 +15,7 @@
 
 use std::future::Future;
 use std::sync::Arc;
+use std::time::Duration;
 
 use multiraft::raftstore::keys::NO_TRANSACTIONS;
 use prometheus::HistogramVec;
@@ -43,9 +44,10 @@ use proto::tikvpb::tikv_server::{Tikv, TikvServer};
 use proto::tikvpb::{BatchCommandsRequest, BatchCommandsResponse};
 use standalone::server::{
     Call, Commands, GrpcService, MAX_REQUEST_LEN, Stop, TikvService, answer_commands, status_of,
-    with_commands,
+    time_limit_of, with_commands,
 };
 use standalone::{Error, Storage};
+use tokio::time::timeout;
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -58,7 +60,7 @@ use super::shortage::Refusal;
 use super::stages::Part;
 use super::tracked::{Skipping, Tracker, Writer};
 use crate::api::{self, TxnApi, respond};
-use crate::workarounds::{StoreRequest, guide_java, repeat_error};
+use crate::workarounds::{StoreRequest, call_again, guide_java, repeat_error};
 use crate::{Caller, Handlers, Workarounds};
 
 /// The service `tikvpb.Tikv` over a storage: the raw calls of project 1, and the transactional
@@ -105,8 +107,7 @@ impl<S: Storage> TxnService<S> {
     /// Adds the calls about regions.
     #[must_use]
     pub(super) fn with_regions(self, regions: Regions) -> Self {
-        let workarounds = Workarounds::in_cluster(Arc::new(regions.all.clone()));
-        TxnService { regions: Some(Arc::new(regions)), workarounds, ..self }
+        TxnService { regions: Some(Arc::new(regions)), ..self }
     }
 
     /// Adds the tracker of the storage, with which readers skip long runs of records.
@@ -205,7 +206,7 @@ impl<S: Storage> TxnService<S> {
     /// then ends when its sender no longer waits.
     fn passes_on(&self, context: Option<&Context>) -> Option<&AllRegions> {
         let regions = self.regions.as_deref()?;
-        regions.check(Some(&of_detour(context)?)).ok().map(|()| &regions.all)
+        regions.check(Some(&of_detour(context)?)).ok().map(|()| &regions.all.regions)
     }
 
     /// Works like `answer`, but runs the handler to its end even if the client disconnects.
@@ -413,6 +414,9 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<ResolveLockRequest>,
     ) -> Answer<ResolveLockResponse> {
+        if let Some(regions) = self.passes_on(request.get_ref().context.as_ref()) {
+            return Ok(Response::new(regions.resolve_lock(request.get_ref()).await));
+        }
         let handlers = self.handlers(self.txn.clone(), &request);
         let resolve = |r| handlers.kv_resolve_lock(r);
         self.write(Part::Recovery, request, resolve).await.map(repeat_error)
@@ -432,6 +436,9 @@ impl<S: Storage> Tikv for TxnService<S> {
         &self,
         request: Request<DeleteRangeRequest>,
     ) -> Answer<DeleteRangeResponse> {
+        if let Some(regions) = self.passes_on(request.get_ref().context.as_ref()) {
+            return Ok(Response::new(regions.delete_range(request.get_ref()).await));
+        }
         let (txn, caller) = (self.txn.clone(), Caller::of(&request));
         let handlers = self.handlers(txn.clone(), &request);
         let delete = |r| async move {
@@ -446,13 +453,20 @@ impl<S: Storage> Tikv for TxnService<S> {
         request: Request<UnsafeDestroyRangeRequest>,
     ) -> Answer<UnsafeDestroyRangeResponse> {
         let (txn, regions) = (self.txn.clone(), self.regions.clone());
-        let destroy = |r| async move {
+        let handlers = self.workarounds.handlers(txn.clone(), Caller::Other);
+        let destroy = |UnsafeDestroyRangeRequest { context, start_key, end_key }| async move {
+            let range = DeleteRangeRequest { context, start_key, end_key, notify_only: false };
             match regions {
-                Some(regions) => regions.destroy(&r).await,
-                None => txn.unsafe_destroy_range(r).await,
+                Some(regions) => regions.destroy(range, txn.timestamp().await?).await?,
+                None => _ = handlers.kv_delete_range(range).await?,
             }
+            Ok(UnsafeDestroyRangeResponse::default())
         };
-        self.write(Part::Transactions, request, destroy).await.map(repeat_error)
+        // The work goes on. The Rust client tries again, and in the end gives this text to its user.
+        let limit = time_limit_of(request.metadata().as_ref());
+        let patience = limit.map_or(Duration::MAX, |limit| limit / 10 * 9);
+        let answer = timeout(patience, self.write(Part::Transactions, request, destroy)).await;
+        answer.map_err(|_| Status::deadline_exceeded(call_again().message))?.map(repeat_error)
     }
 
     async fn get_lock_wait_info(

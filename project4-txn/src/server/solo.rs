@@ -129,8 +129,7 @@ impl Solo {
         let stop = Stop::new();
         let scheduler = PdService::new(cluster, ledger, stop.clone()).await?;
 
-        concurrency.set_oracle(Ledger::new(storage.clone()));
-        concurrency.ask_oracle().await;
+        concurrency.set_oracle(scheduler.clone());
         let ledger = Ledger::new(storage.clone());
         tokio::spawn(task(follow_safe_point(ledger, concurrency.clone(), stop.clone())));
         let txn = TxnApi::new(regions, latches, concurrency.clone(), Arc::new(TokioTimer));

@@ -12,12 +12,10 @@
 //! | KvCleanup | `kv_cleanup` | all: `abandoned_primary.rs` |
 //! | KvCheckSecondaryLocks | `kv_check_secondary_locks` | Go, Java: `own_primary.rs` |
 //! | KvResolveLock | `kv_resolve_lock` | all: `own_primary.rs` |
-//! | KvDeleteRange | `kv_delete_range` | all but our stores: `deleted_records.rs` |
+//! | KvDeleteRange | `kv_delete_range` | all: `deletion.rs` |
 //!
 //! A caller that a row does not name gets the graded handler, and so does every other call. Our own
 //! programs count as Rust, except in `blind_locks.rs` and `second_commit.rs`.
-
-use std::sync::Arc;
 
 use proto::kvrpcpb::{
     BatchRollbackRequest, BatchRollbackResponse, CheckSecondaryLocksRequest,
@@ -31,8 +29,7 @@ use standalone::Storage;
 
 use super::blind_locks::lock_unless_changed;
 use super::checked_keys::lock_checked_keys;
-use super::cluster::Cluster;
-use super::deleted_records::Searches;
+use super::deletion::Deletions;
 use super::prewrite::ServerRules;
 use super::second_commit::Completed;
 use crate::{Result, TxnApi};
@@ -43,10 +40,10 @@ pub enum Caller {
     /// A program with any version of tonic: the crate `tikv-client`, one of its forks, or the Python
     /// package that wraps it. So a workaround for this client must not harm a correct program.
     Rust,
-    /// `tinykv`'s client and collector, or a store that deletes a range.
+    /// `tinykv`'s client and collector.
     Own,
-    /// One of our stores that asks about a transaction. A workaround that asks another store must
-    /// spare it, or locks that name each other would keep the stores asking in a circle.
+    /// One of our stores. A workaround that asks another store must spare it, or locks that name each
+    /// other would keep the stores asking in a circle.
     Store,
     /// `tikv-client-java` 3.3.5.
     Java,
@@ -54,20 +51,14 @@ pub enum Caller {
     Other,
 }
 
-/// The state of a store's workarounds. Clones share it. The default is for a store that has all keys.
+/// The state of a store's workarounds. Clones share it.
 #[derive(Clone, Default)]
 pub struct Workarounds {
-    pub(super) cluster: Option<Arc<dyn Cluster>>,
     pub(super) completed: Completed,
-    pub(super) searches: Searches,
+    pub(super) deletions: Deletions,
 }
 
 impl Workarounds {
-    /// Creates the state of a store whose transactions have keys in other regions.
-    pub fn in_cluster(cluster: Arc<dyn Cluster>) -> Self {
-        Workarounds { cluster: Some(cluster), ..Workarounds::default() }
-    }
-
     /// Returns the handlers for the requests of one caller.
     pub fn handlers<S>(&self, api: TxnApi<S>, caller: Caller) -> Handlers<S> {
         Handlers { api, caller, shared: self.clone() }
@@ -96,10 +87,12 @@ impl<S: Storage> Handlers<S> {
         if matches!(self.caller, Caller::Rust | Caller::Own) {
             lock_checked_keys(&mut request);
         }
-        match self.caller {
+        let answer = match self.caller {
             Caller::Rust => self.prewrite_and_complete(&request).await,
             _ => self.api.prewrite(&request, &ServerRules::default()).await,
-        }
+        };
+        self.shared.deletions.note(&request);
+        answer
     }
 
     /// Serves KvCommit.
@@ -179,11 +172,11 @@ impl<S: Storage> Handlers<S> {
         self.resolve_by_primary(request).await
     }
 
-    /// Serves KvDeleteRange. Our stores send it for an UnsafeDestroyRange, which promises nothing.
+    /// Serves KvDeleteRange.
     pub async fn kv_delete_range(self, request: DeleteRangeRequest) -> Result<DeleteRangeResponse> {
-        if self.caller == Caller::Own || request.notify_only || !has_recovery() {
-            return self.api.kv_delete_range(request).await;
+        if request.notify_only {
+            return Ok(DeleteRangeResponse::default());
         }
-        self.delete_when_unneeded(&request).await
+        self.delete_values(&request).await
     }
 }

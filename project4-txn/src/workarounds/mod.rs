@@ -15,7 +15,7 @@
 //! | Rust 0.4.0, Python 0.0.4 | does not notice that its lock was removed | leaves a record | `lost_locks.rs` |
 //! | Rust 0.4.0, Python 0.0.4 | locks a key after reading it without a lock | reports a conflict | `blind_locks.rs` |
 //! | Rust 0.4.0, Python 0.0.4 | commits twice, at two timestamps | commits the secondaries first | `second_commit.rs` |
-//! | Go | deletes records that other locks need | resolves those locks first | `deleted_records.rs` |
+//! | any | deletes records that other locks need | removes only the values | `deletion.rs` |
 //! | Go | writes a key without a check for conflicts | commits above its last version | `unchecked_keys.rs` |
 //! | Rust 0.4.0 | reports `txn_not_found` to its user | waits for the primary itself | `status.rs` |
 //! | Rust 0.4.0 | its `gc` overlooks a missing secondary | lets it ask again | `status.rs` |
@@ -36,8 +36,7 @@
 mod abandoned_primary;
 mod blind_locks;
 mod checked_keys;
-mod cluster;
-mod deleted_records;
+mod deletion;
 mod handlers;
 #[cfg(feature = "server")]
 mod java;
@@ -52,7 +51,8 @@ mod second_commit;
 mod status;
 mod unchecked_keys;
 
-pub use cluster::{Cluster, RegionLocks};
+#[cfg(feature = "server")]
+pub(crate) use deletion::call_again;
 pub use handlers::{Caller, Handlers, Workarounds};
 #[cfg(feature = "server")]
 pub(crate) use java::{StoreRequest, guide_java};

@@ -44,24 +44,14 @@ use crate::{Error, Result, TimeStamp};
 
 /// A transaction, and the primary that one of its locks names.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Primary {
-    pub(super) start_version: u64,
+struct Primary {
+    start_version: u64,
     key: Vec<u8>,
 }
 
 impl Primary {
-    pub(super) fn of(lock: &LockInfo) -> Primary {
+    fn of(lock: &LockInfo) -> Primary {
         Primary { start_version: lock.lock_version, key: lock.primary_lock.to_vec() }
-    }
-
-    /// Creates a status check at time 0.
-    pub(super) fn question(&self, context: &Context) -> CheckTxnStatusRequest {
-        CheckTxnStatusRequest {
-            context: Some(context.clone()),
-            primary_key: self.key.clone().into(),
-            lock_ts: self.start_version,
-            ..Default::default()
-        }
     }
 }
 
@@ -119,12 +109,15 @@ impl<S: Storage> Handlers<S> {
     }
 
     /// Ends a transaction at its primary, and returns its outcome.
-    pub(super) async fn end_at(&self, context: &Context, primary: &Primary) -> Result<TimeStamp> {
+    async fn end_at(&self, context: &Context, primary: &Primary) -> Result<TimeStamp> {
         let question = CheckTxnStatusRequest {
+            context: Some(context.clone()),
+            primary_key: primary.key.clone().into(),
+            lock_ts: primary.start_version,
             current_ts: u64::MAX,
             rollback_if_not_exist: true,
             verify_is_primary: true,
-            ..primary.question(context)
+            ..Default::default()
         };
         let status = self.ask_primary(question).await;
         status.ok().as_ref().and_then(outcome).ok_or_else(|| unfinished(primary.start_version))

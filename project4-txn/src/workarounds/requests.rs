@@ -44,9 +44,9 @@ impl Caller {
         Ok(check_whole_range(&reader, &range, direction, advice)?)
     }
 
-    /// Refuses a deletion that continues in another region, as TiKV does. Our own stores are exempt:
-    /// for UnsafeDestroyRange, they send the rest of the range to each region in turn. The Rust
-    /// client lacks this call, and stores of 0.1.26 have its user agent.
+    /// Refuses a deletion that continues in another region, as TiKV does. Stores up to 0.1.27 are
+    /// exempt: for UnsafeDestroyRange, they send the rest of the range to each region in turn. They
+    /// have the user agent of our client, or that of the Rust client, which lacks this call.
     ///
     /// Test: `only_our_stores_may_delete_a_part_of_a_transactional_range`.
     pub(crate) async fn check_deletion<S: Storage>(

@@ -19,7 +19,9 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use proto::kvrpcpb::{CommitRequest, CommitResponse, PrewriteRequest, PrewriteResponse};
+use proto::kvrpcpb::{
+    CommitRequest, CommitResponse, PrewriteRequest, PrewriteResponse, ResolveLockRequest,
+};
 use standalone::Storage;
 
 use super::handlers::{Handlers, has_recovery};
@@ -81,11 +83,19 @@ impl<S: Storage> Handlers<S> {
         if let Some(&commit_ts) = rules.earlier_commit_ts.get().filter(|_| takes_new_timestamp) {
             let start_version = request.start_version;
             if has_recovery() && !request.secondaries.is_empty() {
-                let context = request.context.clone().unwrap_or_default();
-                let keys = request.secondaries.clone();
+                let secondaries = ResolveLockRequest {
+                    context: request.context.clone(),
+                    start_version,
+                    commit_version: commit_ts.get(),
+                    keys: request.secondaries.clone(),
+                    ..Default::default()
+                };
+                let resolved = match self.api.resolve_elsewhere(&secondaries).await {
+                    Some(resolved) => resolved,
+                    None => Box::pin(self.resolve_by_primary(secondaries)).await.map(drop),
+                };
                 // A key error would tell the client that its transaction has failed.
-                let resolving = Box::pin(self.resolve(&context, start_version, commit_ts, keys));
-                resolving.await.map_err(|_| unfinished(start_version))?;
+                resolved.map_err(|_| unfinished(start_version))?;
             }
             self.shared.completed.insert(start_version);
         }

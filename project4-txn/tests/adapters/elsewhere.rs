@@ -1,7 +1,8 @@
 //! Makes one storage look like many regions, for transactions that use async commit.
 
 use proto::kvrpcpb::{
-    BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse, Context,
+    BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse,
+    CheckTxnStatusRequest, CheckTxnStatusResponse, Context, ResolveLockRequest,
 };
 use txn::TxnApi;
 use txn::api::{Asking, Elsewhere};
@@ -36,5 +37,17 @@ impl Elsewhere for RegionPerKey {
         let (api, context) = (self.api.clone(), Some(self.context.clone()));
         let request = BatchRollbackRequest { context, start_version, keys: vec![key.into()] };
         Box::pin(async move { api.kv_batch_rollback(request).await.map(drop) })
+    }
+
+    fn check_txn_status(&self, request: CheckTxnStatusRequest) -> Asking<CheckTxnStatusResponse> {
+        let (api, context) = (self.api.clone(), Some(self.context.clone()));
+        let request = CheckTxnStatusRequest { context, ..request };
+        Box::pin(async move { api.kv_check_txn_status(request).await })
+    }
+
+    fn resolve_locks(&self, request: ResolveLockRequest) -> Asking<()> {
+        let (api, context) = (self.api.clone(), Some(self.context.clone()));
+        let request = ResolveLockRequest { context, ..request };
+        Box::pin(async move { api.kv_resolve_lock(request).await.map(drop) })
     }
 }

@@ -15,6 +15,7 @@ use txn_suite::harness::world::{TTL, lock, ms};
 use crate::client::Transaction;
 use crate::cluster::{Cluster, LETTERS, by_region, region_of};
 use crate::collector::collect;
+use crate::deletions::{choose_receipt, delete_receipts, is_receipt, receipts};
 use crate::history::{Event, History, Value, balance};
 use crate::net::{Faults, Net, TICK};
 use crate::resolver::resolve;
@@ -53,6 +54,9 @@ pub(crate) fn run(seed: u64, faults: Faults) -> History {
     if faults.mixed_clients {
         cluster.spawn(collect_often(net.clone()));
     }
+    if faults.deletions {
+        cluster.spawn(delete_often(net.clone()));
+    }
     cluster.run();
     let last_client = as_one_of(&net, &[Sender::Go, Sender::OldGo, Sender::Rust]);
     net.state().faults = Faults::NONE;
@@ -60,7 +64,7 @@ pub(crate) fn run(seed: u64, faults: Faults) -> History {
     cluster.run();
     let mut history = std::mem::take(&mut net.state().history);
     if !history.has_failed() {
-        history.check(&cluster.rows());
+        history.check(&net.regions.rows());
     }
     history
 }
@@ -80,6 +84,26 @@ async fn collect_often(net: Net) {
         net.sleep(net.between(TICK, 4_000)).await;
         let safe_point = ms(net.now().saturating_sub(net.between(TICK, TTL)));
         collect(&as_one_of(&net, &[Sender::OldGo, Sender::Rust]), safe_point).await;
+    }
+}
+
+async fn delete_often(net: Net) {
+    while net.now() < LENGTH {
+        net.sleep(net.between(TICK, 1_500)).await;
+        delete_receipts(&net).await;
+    }
+}
+
+/// Adds a receipt to the keys of a transfer, if the run deletes ranges.
+fn add_receipt(net: &Net, start: u64, keys: &mut Vec<Key>) {
+    if !net.faults().deletions {
+        return;
+    }
+    if net.chance(50) {
+        net.note(start, Event::ReceiptIsPrimary);
+        keys.insert(0, choose_receipt(net));
+    } else {
+        keys.push(choose_receipt(net));
     }
 }
 
@@ -128,6 +152,7 @@ async fn transfer(net: &Net) {
     let may = |percent| shared.is_none() && net.chance(percent);
     let mut txn = Transaction::begin(net, may(70), may(50)).await;
     let start = txn.start;
+    add_receipt(net, start, &mut accounts);
     open(net, start, is_pessimistic, &accounts).await;
     if prepare(net, &mut txn, &Plan { accounts, is_pessimistic, shared }).await.is_some() {
         commit_or_die(net, start, is_pessimistic, txn.commit()).await;
@@ -146,6 +171,7 @@ async fn rust_transfer(net: &Net) {
         tries: net.between(1, 4),
     };
     let mut txn = RustTransaction::begin(net, options);
+    add_receipt(net, txn.start, &mut accounts);
     open(net, txn.start, is_pessimistic, &accounts).await;
     let prepared = async {
         let (mut values, for_update) = (Vec::new(), net.chance(70));
@@ -235,15 +261,16 @@ async fn commit_or_die(
     }
 }
 
-/// Returns the new values of accounts that have these `values`. The first pays the others.
-fn payments(net: &Net, start: u64, accounts: &[Key], values: Vec<Value>) -> Vec<(Key, Vec<u8>)> {
+/// Returns the new values of keys that have these `values`. The first account pays the others.
+fn payments(net: &Net, start: u64, keys: &[Key], values: Vec<Value>) -> Vec<(Key, Vec<u8>)> {
     let amount = net.between(1, 1_000).cast_signed();
+    let accounts: Vec<&Key> = keys.iter().filter(|key| !is_receipt(key)).collect();
     let total = amount * (accounts.len() as u64 - 1).cast_signed();
     let mut writes = Vec::new();
-    for (at, (account, value)) in accounts.iter().zip(values).enumerate() {
-        let money = balance(value.as_deref()) + if at == 0 { -total } else { amount };
-        writes.push((account.clone(), money.to_string().into_bytes()));
-        net.state().history.txn(start).based_on.insert(account.clone(), value);
+    for (key, value) in keys.iter().zip(values) {
+        let money = balance(value.as_deref()) + if key == accounts[0] { -total } else { amount };
+        writes.push((key.clone(), money.to_string().into_bytes()));
+        net.state().history.txn(start).based_on.insert(key.clone(), value);
     }
     writes
 }
@@ -287,7 +314,7 @@ async fn prepare(net: &Net, txn: &mut Transaction, plan: &Plan) -> Option<()> {
 /// is in the way. It must be a writer, because a reader does not meet pessimistic locks.
 async fn resolve_all(net: Net) {
     net.sleep(TTL + 2 * TICK).await;
-    for account in accounts() {
+    for account in accounts().into_iter().chain(receipts()) {
         let (start, region) = (net.timestamp(), region_of(&account));
         let request =
             PessimisticLockRequest { wait_timeout: -1, ..lock(start, start, &[&account]) };

@@ -1,31 +1,27 @@
-//! Three regions, each on a store of its own, and the loop that moves the time.
+//! Three stores, and the loop that moves the time.
 //!
 //! A store is the reference's handlers over the storage of stages 4A to 4C. Each has its own
 //! `max_ts`, so one region can refuse a commit timestamp that another one has promised.
 
 use std::collections::BTreeMap;
-use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use futures_util::FutureExt;
 use proto::kvrpcpb::{
     BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse,
-    CheckTxnStatusRequest, CheckTxnStatusResponse, Context, ResolveLockRequest, ScanLockRequest,
+    CheckTxnStatusRequest, CheckTxnStatusResponse, ResolveLockRequest,
 };
 use proto::metapb::Region;
 use sim::executor::Executor;
 use sim::failure::Failure;
-use standalone::engine::{CF_LOCK, CF_WRITE, Direction};
-use standalone::keys::KeyRange;
 use standalone::latches::Latches;
-use standalone::{MemStorage, Storage, StorageReader};
 use txn::api::{Asking, Elsewhere};
-use txn::{Concurrency, RegionLocks, TimeStamp, TxnApi, Workarounds};
-use txn_suite::harness::protocol::{Cf, Fault};
-use txn_suite::harness::rows::{Row, encode};
+use txn::concurrency::{Oracle, TimestampFuture};
+use txn::{Concurrency, TimeStamp, TxnApi, Workarounds};
+use txn_suite::harness::rows::encode;
 
 use crate::net::{Net, TICK};
-use crate::project4::tricky::{Inner, Tricky};
+use crate::regions::Replicas;
 use crate::sender::{Sender, Server};
 
 /// The first letter of the keys in regions 1, 2 and 3.
@@ -37,7 +33,7 @@ const PATIENCE: u64 = 300_000;
 /// The maximum number of polls in one tick. It ends tasks that keep waking each other.
 const MAX_POLLS: usize = 100_000;
 
-/// Returns the id of the region that contains a key or a position.
+/// Returns the number of the first letter of a key or a position. Clients take it for a region.
 pub(crate) fn region_of(key: &[u8]) -> u64 {
     u64::from(key[0] - LETTERS[0]) + 1
 }
@@ -46,12 +42,6 @@ pub(crate) fn region_of(key: &[u8]) -> u64 {
 pub(crate) fn region_at(position: &[u8]) -> Region {
     let (start_key, end_key) = (encode(&[position[0]]).into(), encode(&[position[0] + 1]).into());
     Region { id: region_of(position), start_key, end_key, ..Default::default() }
-}
-
-/// Returns the first letter of the region in which a scan begins, and the start of the next region.
-pub(crate) fn scanned_region(request: &ScanLockRequest) -> (u8, Option<Vec<u8>>) {
-    let letter = request.start_key.first().copied().unwrap_or(LETTERS[0]);
-    (letter, LETTERS.contains(&(letter + 1)).then(|| vec![letter + 1]))
 }
 
 /// Groups keys by the id of their region.
@@ -66,12 +56,19 @@ pub(crate) fn by_region<K: AsRef<[u8]>>(
 }
 
 struct Store {
-    server: Server,
-    storage: Tricky,
+    server: Server<Replicas>,
+    storage: Arc<Replicas>,
     concurrency: Concurrency,
-    /// The time at which a new leader gets its first timestamp. Until then, it refuses reads and
-    /// async commits.
-    syncs_at: Option<u64>,
+    /// The time at which each new leader gets its first timestamp, by its region. Until then, it
+    /// refuses reads and async commits.
+    syncs_at: BTreeMap<u64, u64>,
+}
+
+impl Store {
+    fn unsync(&mut self, region: u64, until: u64) {
+        self.concurrency.unsync(region, 1);
+        self.syncs_at.insert(region, until);
+    }
 }
 
 pub(crate) struct Cluster {
@@ -83,14 +80,16 @@ pub(crate) struct Cluster {
 impl Cluster {
     pub fn new(seed: u64, net: &Net) -> Self {
         let store = |letter: &u8| {
-            let concurrency = Concurrency::new();
-            let storage = Tricky::new(Inner::Memory(MemStorage::new()));
-            let (shared, timer) = (Arc::new(storage.clone()), Arc::new(net.time.clone()));
-            let api = TxnApi::new(shared, Latches::new(), concurrency.clone(), timer)
+            let (store, concurrency) = (region_of(&[*letter]), Concurrency::new());
+            concurrency.raise_horizon(TimeStamp::MAX);
+            concurrency.set_oracle(net.clone());
+            let regions = net.regions.clone();
+            let storage = Arc::new(Replicas { store, regions, refuses_once: false.into() });
+            let timer = Arc::new(net.time.clone());
+            let api = TxnApi::new(storage.clone(), Latches::new(), concurrency.clone(), timer)
                 .with_elsewhere(Arc::new(net.of(Sender::Store)));
-            let workarounds = Workarounds::in_cluster(Arc::new(net.of(Sender::Store)));
-            let server = Server { api, workarounds };
-            (region_of(&[*letter]), Store { server, storage, concurrency, syncs_at: None })
+            let server = Server { api, workarounds: Workarounds::default() };
+            (store, Store { server, storage, concurrency, syncs_at: BTreeMap::new() })
         };
         let stores = LETTERS.iter().map(store).collect();
         Cluster { net: net.clone(), executor: Executor::new(seed), stores }
@@ -117,11 +116,12 @@ impl Cluster {
             state.now += TICK;
             let now = state.now;
             for delivery in state.in_flight.extract_if(.., |delivery| delivery.due <= now) {
-                self.executor.spawn((delivery.serve)(self.stores[&delivery.region].server.clone()));
+                self.executor.spawn((delivery.serve)(self.stores[&delivery.store].server.clone()));
             }
             drop(state);
             self.net.time.set(now);
             self.disturb(now);
+            self.change_regions(now);
         }
     }
 
@@ -133,40 +133,36 @@ impl Cluster {
             if net.chance(15) {
                 store.concurrency.raise(net.timestamp().into());
             }
-            if store.syncs_at.take_if(|at| *at <= now).is_some() {
+            for (region, _) in store.syncs_at.extract_if(.., |_, at| *at <= now) {
                 store.concurrency.sync(region, 1, net.timestamp().into());
             }
             if !net.faults().refusals {
                 continue;
             }
             if net.chance(2) {
-                store.storage.fail_once(Fault::NotLeader);
+                store.storage.refuses_once.store(true, Ordering::Relaxed);
             }
-            if store.syncs_at.is_none() && net.between(0, 10_000) < TICK {
-                store.concurrency.unsync(region, 1);
-                store.syncs_at = Some(now + net.between(100, 3_000));
+            if store.syncs_at.is_empty() && net.between(0, 10_000) < TICK {
+                store.unsync(region, now + net.between(100, 3_000));
             }
         }
     }
 
-    /// Returns the locks and records of all regions.
-    pub fn rows(&self) -> Vec<Row> {
-        let mut rows = Vec::new();
-        for store in self.stores.values() {
-            let context = Context::default();
-            let mut opening = pin!(store.storage.reader(&context));
-            // The storage yields a few times, but waits for nothing.
-            let opened = (0..MAX_POLLS).find_map(|_| opening.as_mut().now_or_never());
-            let reader = opened.and_then(Result::ok).expect("the faults have ended");
-            for (cf, name) in [(Cf::Lock, CF_LOCK), (Cf::Write, CF_WRITE)] {
-                let range = KeyRange { start: b"x".to_vec(), end: b"y".to_vec() };
-                let mut cursor = reader.iter_cf(name, range, Direction::Forward).expect("as above");
-                while cursor.advance().expect("as above") {
-                    rows.push(Row::parse(cf, cursor.key(), cursor.value()));
-                }
-            }
+    /// Splits a region, or gives it another leader, every few seconds.
+    fn change_regions(&mut self, now: u64) {
+        let net = &self.net;
+        if !net.faults().deletions || net.between(0, 1_500) >= TICK {
+            return;
         }
-        rows
+        let letter = *net.state().rng.pick(&LETTERS);
+        if net.chance(35) {
+            net.regions.split(letter);
+        } else {
+            net.regions.elect(letter, net.between(1, 4));
+        }
+        let region = net.regions.of(letter);
+        let leader = self.stores.get_mut(&region.leader).expect("one of the three");
+        leader.unsync(region.id(), now + net.between(0, 4 * TICK));
     }
 }
 
@@ -201,20 +197,6 @@ impl Elsewhere for Net {
             net.insist(region, request).await.error.map_or(Ok(()), |error| Err(error.into()))
         })
     }
-}
-
-impl txn::Cluster for Net {
-    fn timestamp(&self) -> Asking<TimeStamp> {
-        Box::pin(std::future::ready(Ok(Net::timestamp(self).into())))
-    }
-
-    fn scan_locks(&self, request: ScanLockRequest) -> Asking<RegionLocks> {
-        let (net, (letter, next_key)) = (self.clone(), scanned_region(&request));
-        Box::pin(async move {
-            let response = net.insist(region_of(&[letter]), request).await;
-            Ok(RegionLocks { response, next_key })
-        })
-    }
 
     fn resolve_locks(&self, request: ResolveLockRequest) -> Asking<()> {
         let net = self.clone();
@@ -227,5 +209,11 @@ impl txn::Cluster for Net {
             }
             Ok(())
         })
+    }
+}
+
+impl Oracle for Net {
+    fn timestamp(&self) -> TimestampFuture<'_> {
+        Box::pin(std::future::ready(Net::timestamp(self).into()))
     }
 }

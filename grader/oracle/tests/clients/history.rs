@@ -12,6 +12,7 @@ use txn::client::{Key, Outcome};
 use txn_suite::harness::rows::{Kind, Row, Write};
 use txn_suite::harness::world::ms;
 
+use crate::deletions::{self, Deletions, is_receipt};
 use crate::rpc::key;
 use crate::sender::Sender;
 
@@ -88,6 +89,11 @@ pub(crate) enum Event {
     PassedAsRolledBack,
     CollectedByGo,
     CollectedByRust,
+    /// Its primary is a receipt.
+    ReceiptIsPrimary,
+    /// A deletion has removed the value of its receipt, from the lock or from the record.
+    LockDeleted,
+    ReceiptDeleted,
 }
 
 /// The record of one transaction.
@@ -122,6 +128,7 @@ type Broken = (u64, Failure);
 pub(crate) struct History {
     /// The text of each answered call, with the transaction that it is about.
     pub calls: Vec<(u64, String)>,
+    pub deletions: Deletions,
     txns: BTreeMap<u64, Txn>,
     reads: Vec<(u64, Key, Value)>,
     /// The timestamp up to which a collector may end live transactions.
@@ -135,7 +142,9 @@ impl History {
     }
 
     pub fn read(&mut self, at: u64, key: &Key, value: Value) {
-        self.reads.push((at, key.clone(), value));
+        if !is_receipt(key) {
+            self.reads.push((at, key.clone(), value));
+        }
     }
 
     pub fn raise_safe_point(&mut self, safe_point: u64) {
@@ -146,6 +155,12 @@ impl History {
     pub fn count(&self, events: &[Event]) -> usize {
         let has_all = |txn: &&Txn| events.iter().all(|event| txn.events.contains(event));
         self.txns.values().filter(has_all).count()
+    }
+
+    /// Returns the start timestamps of the transactions that went through this event.
+    pub fn with(&self, event: Event) -> BTreeSet<u64> {
+        let found = self.txns.iter().filter(|(_, txn)| txn.events.contains(&event));
+        found.map(|(start, _)| *start).collect()
     }
 
     /// Records a broken rule. Only the first one is kept, because later ones may follow from it.
@@ -189,10 +204,14 @@ impl History {
 
     /// Checks the rows that the stores hold after all locks have expired and were resolved.
     pub fn check(&mut self, rows: &[Row]) {
+        deletions::check(self, rows);
+        for txn in self.txns.values_mut() {
+            txn.writes.retain(|key, _| !is_receipt(key));
+        }
         let mut commits: Vec<Commit> = Vec::new();
         for row in rows {
             match row {
-                Row::Write(_, _, write) if write.kind == Kind::Rollback => {}
+                Row::Write(key, _, write) if write.kind == Kind::Rollback || is_receipt(key) => {}
                 Row::Write(key, at, write) => commits.push((key, *at, write)),
                 Row::Lock(locked, lock) => {
                     let (start, expired) = (lock.start, lock.start / ms(1) + lock.ttl);

@@ -13,6 +13,7 @@
 //! - A transaction commits all its keys at one timestamp, or none, as its client was told.
 //! - No update is lost: a commit replaces the values that its transaction has read.
 //! - The accounts have the same sum at every timestamp, and every read has seen its snapshot.
+//! - A deleted range loses each value that was committed before, and none that is written later.
 //!
 //! A test also fails if its seeds never reach the situations that it names.
 //!
@@ -22,8 +23,9 @@
 //! | `client` | the coordinator's driver, which adds the Go client's fields and pessimistic locks |
 //! | `resolver` | what the Go client does about another transaction's lock |
 //! | `rust_client`, `collector` | the Rust client; the garbage collection of Go 2.0.7 and Rust |
+//! | `deletions` | a program that deletes ranges, and the rules for them |
 //! | `sender` | the kinds of clients, and the way of their calls to a server's handlers |
-//! | `cluster`, `net` | the stores; the network, the clock and the timestamp oracle |
+//! | `cluster`, `regions`, `net` | the stores; their splits and leaders; the network, the clock and the timestamp oracle |
 //! | `history`, `rpc` | the record of a run and its rules; the text form of calls |
 //! | `stories` | scripted calls without randomness, for the workarounds of the servers |
 //!
@@ -33,15 +35,17 @@
 //!
 //! # Left out
 //!
-//! Raft, splits, disk faults and the removal of old versions: the worlds of stage 4D have them. The
-//! clients send no heartbeats, scans, inserts or deletions. None behaves like Python's or Java's.
+//! Raft, disk faults and the removal of old versions: the worlds of stage 4D have them. The clients
+//! send no heartbeats, scans, inserts or deletes of single keys. None behaves like Python's or Java's.
 
 mod bank;
 mod client;
 mod cluster;
 mod collector;
+mod deletions;
 mod history;
 mod net;
+mod regions;
 mod resolver;
 mod rpc;
 mod rust_client;
@@ -64,7 +68,7 @@ use sender::Sender::{Go, OldGo, Own, Rust};
 /// The number of seeds that `cargo test` runs of each test.
 const SEEDS: u64 = 30;
 
-const ALL_FAULTS: Faults = Faults { losses: 5, deaths: 10, refusals: true, mixed_clients: false };
+const ALL_FAULTS: Faults = Faults { losses: 5, deaths: 10, refusals: true, ..Faults::NONE };
 
 const MIXED: Faults = Faults { mixed_clients: true, ..ALL_FAULTS };
 
@@ -186,6 +190,21 @@ fn mixed_clients_keep_each_others_transactions_whole() {
             &[ChangedPrimary, CollectedByGo],
             &[ChangedPrimary, CollectedByRust],
             &[PassedAsRolledBack],
+        ],
+    );
+}
+
+#[test]
+fn mixed_clients_keep_their_outcomes_while_ranges_are_deleted() {
+    check(
+        Faults { deletions: true, ..MIXED },
+        &[
+            &[ReceiptIsPrimary, ReceiptDeleted, CommittedByOthers],
+            &[LockDeleted, Committed],
+            &[LockDeleted, AsyncLocks, Committed],
+            &[LockDeleted, RolledBackByOthers],
+            &[ReceiptDeleted, OnePhase],
+            &[ReceiptDeleted, By(Rust), Committed],
         ],
     );
 }

@@ -15,8 +15,10 @@ use sim::rng::Rng;
 use txn::timer::{Sleep, Timer};
 use txn_suite::harness::world::ms;
 
+use crate::cluster::LETTERS;
 use crate::history::{Event, History};
 use crate::project4::time::ManualTime;
+use crate::regions::{Regions, Replicas};
 use crate::rpc::Rpc;
 use crate::sender::{Sender, Server};
 
@@ -34,19 +36,22 @@ pub(crate) struct Faults {
     pub refusals: bool,
     /// All kinds of clients and collectors share the keys. Otherwise, all are the later Go client.
     pub mixed_clients: bool,
+    /// Ranges are deleted, while one region splits into three and the leaders move.
+    pub deletions: bool,
 }
 
 impl Faults {
-    pub const NONE: Faults = Faults { losses: 0, deaths: 0, refusals: false, mixed_clients: false };
+    pub const NONE: Faults =
+        Faults { losses: 0, deaths: 0, refusals: false, mixed_clients: false, deletions: false };
 }
 
 /// A request on its way.
 pub(crate) struct Delivery {
     /// The time of its arrival, in milliseconds.
     pub due: u64,
-    pub region: u64,
+    pub store: u64,
     /// Executes the request and sends the answer.
-    pub serve: Box<dyn FnOnce(Server) -> BoxFuture<'static, ()> + Send>,
+    pub serve: Box<dyn FnOnce(Server<Replicas>) -> BoxFuture<'static, ()> + Send>,
 }
 
 pub(crate) struct State {
@@ -65,6 +70,7 @@ pub(crate) struct State {
 #[derive(Clone)]
 pub(crate) struct Net {
     pub time: ManualTime,
+    pub regions: Regions,
     /// The program that calls through this handle.
     pub sender: Sender,
     state: Arc<Mutex<State>>,
@@ -82,7 +88,12 @@ impl Net {
             remembered_rollbacks: BTreeSet::new(),
             last_ts: 0,
         };
-        Net { time: ManualTime::default(), sender: Sender::Go, state: Arc::new(Mutex::new(state)) }
+        Net {
+            time: ManualTime::default(),
+            regions: Regions::new(!faults.deletions),
+            sender: Sender::Go,
+            state: Arc::new(Mutex::new(state)),
+        }
     }
 
     /// Returns a handle for the calls of another program.
@@ -144,7 +155,11 @@ impl Net {
         mut request: Q,
         is_lost: bool,
     ) -> Option<Q::Response> {
-        request.set_region(region);
+        let route = self.regions.of(LETTERS[usize::try_from(region).expect("1 to 3") - 1]);
+        let context = request.context();
+        context.region_id = route.id();
+        context.region_epoch = Some(route.epoch());
+        context.peer = None;
         let (delay, fate) = match is_lost.then(|| self.between(0, 4)) {
             None => (Some(self.between(0, if self.chance(8) { 500 } else { 2 * TICK })), ""),
             Some(0) => (None, ""),
@@ -160,7 +175,8 @@ impl Net {
                     answer.get_or_init(|| response);
                 })
             };
-            let delivery = Delivery { due: self.now() + delay, region, serve: Box::new(serve) };
+            let delivery =
+                Delivery { due: self.now() + delay, store: route.leader, serve: Box::new(serve) };
             self.state().in_flight.push(delivery);
         }
         if is_lost {
@@ -188,11 +204,12 @@ impl Net {
     /// Executes a request, and adds it to the history.
     async fn serve<Q: Rpc>(
         &self,
-        server: &Server,
+        server: &Server<Replicas>,
         region: u64,
         request: &Q,
         fate: &str,
     ) -> Option<Q::Response> {
+        request.arrives(self);
         let answer = server.handle(self.sender, Q::METHOD, &request.encode_to_vec()).await;
         let (txns, asked) = (request.txns(), request.text());
         let State { now, history, .. } = &mut *self.state();

@@ -5,21 +5,25 @@ use proto::kvrpcpb::{self as pb, KeyError, Mutation};
 use txn_suite::harness::rows::text;
 use txn_suite::harness::world::{Responds, show_error};
 
+use crate::net::Net;
+
 /// A request that the network can deliver and describe.
 pub(crate) trait Rpc: Responds<Response: Send + Sync> + 'static {
-    fn set_region(&mut self, region: u64);
+    fn context(&mut self) -> &mut pb::Context;
     fn region_error(response: &Self::Response) -> Option<&errorpb::Error>;
     /// Returns the start timestamps of the transactions that the request is about.
     fn txns(&self) -> Vec<u64>;
     fn text(&self) -> String;
     fn answer_text(response: &Self::Response) -> String;
+    /// Records that the request has reached its store, if a rule needs to know.
+    fn arrives(&self, _net: &Net) {}
 }
 
 macro_rules! rpcs {
     ($($request:ident.$txn:ident $(or $infos:ident)?: |$q:ident| $text:expr, |$r:ident| $answer:expr;)+) => {
         $(impl Rpc for pb::$request {
-            fn set_region(&mut self, region: u64) {
-                self.context.get_or_insert_default().region_id = region;
+            fn context(&mut self) -> &mut pb::Context {
+                self.context.get_or_insert_default()
             }
 
             fn region_error(response: &Self::Response) -> Option<&errorpb::Error> {
@@ -103,6 +107,36 @@ rpcs! {
     ResolveLockRequest.start_version or txn_infos:
         |q| format!("resolve {} at {}", keys(&q.keys), outcomes(q)),
         |r| answer(&r.error, &[]);
+}
+
+/// A deletion is about no transaction, so the history lists it under 0.
+impl Rpc for pb::DeleteRangeRequest {
+    fn context(&mut self) -> &mut pb::Context {
+        self.context.get_or_insert_default()
+    }
+
+    fn region_error(response: &Self::Response) -> Option<&errorpb::Error> {
+        response.region_error.as_ref()
+    }
+
+    fn txns(&self) -> Vec<u64> {
+        vec![0]
+    }
+
+    fn text(&self) -> String {
+        format!("delete from {} to {}", key(&self.start_key), key(&self.end_key))
+    }
+
+    fn answer_text(response: &Self::Response) -> String {
+        if response.error.is_empty() { "ok".into() } else { response.error.clone() }
+    }
+
+    fn arrives(&self, net: &Net) {
+        let sent_at = self.context.as_ref().map(|context| context.task_id).filter(|at| *at > 0);
+        let at = sent_at.unwrap_or_else(|| net.timestamp());
+        let range = self.start_key.to_vec()..self.end_key.to_vec();
+        net.state().history.deletions.arrivals.push((range, at));
+    }
 }
 
 /// Returns the text form of a key. A long key is cut short.

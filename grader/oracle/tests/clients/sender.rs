@@ -2,6 +2,7 @@
 
 use prost::Message;
 use serde_bytes::ByteBuf;
+use standalone::Storage;
 use txn::api::respond;
 use txn::{Caller, Handlers, TxnApi, Workarounds};
 
@@ -19,7 +20,7 @@ pub(crate) enum Sender {
     Rust,
     /// The coordinator of stage 4D, without additions.
     Own,
-    /// A store that asks about a transaction.
+    /// A store that asks about a transaction, or deletes a range.
     Store,
 }
 
@@ -38,14 +39,19 @@ impl Sender {
 }
 
 /// The handlers of a store, as a server has them.
-#[derive(Clone)]
-pub(crate) struct Server {
-    pub api: TxnApi<Tricky>,
+pub(crate) struct Server<S = Tricky> {
+    pub api: TxnApi<S>,
     pub workarounds: Workarounds,
 }
 
-impl Server {
-    pub fn handlers(&self, caller: Caller) -> Handlers<Tricky> {
+impl<S> Clone for Server<S> {
+    fn clone(&self) -> Self {
+        Server { api: self.api.clone(), workarounds: self.workarounds.clone() }
+    }
+}
+
+impl<S: Storage> Server<S> {
+    pub fn handlers(&self, caller: Caller) -> Handlers<S> {
         self.workarounds.handlers(self.api.clone(), caller)
     }
 
@@ -72,6 +78,7 @@ impl Server {
             "KvCheckTxnStatus" => run!(kv_check_txn_status),
             "KvCheckSecondaryLocks" => run!(kv_check_secondary_locks),
             "KvResolveLock" => run!(kv_resolve_lock),
+            "KvDeleteRange" => run!(kv_delete_range),
             _ => call(&self.api, method, request).await,
         }
     }

@@ -40,5 +40,5 @@ pub use budget::Call;
 pub use pairs::Pairs;
 pub use router::{GrpcService, ServiceRouter};
 pub use security::{Security, SecurityFlags};
-pub use time_limit::TimeLimit;
+pub use time_limit::{TimeLimit, time_limit_of};
 pub(super) use wire::{PREFIX_LEN, prefix};

@@ -41,7 +41,7 @@ impl<S: GrpcService> Service<http::Request<Body>> for TimeLimit<S> {
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        let limit = limit_of(request.headers());
+        let limit = time_limit_of(request.headers());
         let answer = self.service.call(request);
         let Some(limit) = limit else { return Box::pin(answer) };
         // The time starts here and not when the future is first polled.
@@ -57,7 +57,7 @@ impl<S: GrpcService> Service<http::Request<Body>> for TimeLimit<S> {
 
 /// Returns the time limit of a call, or `None` if there is none or it is invalid. The header has up
 /// to eight digits and a unit, such as `2000m` for two seconds.
-fn limit_of(headers: &http::HeaderMap) -> Option<Duration> {
+pub fn time_limit_of(headers: &http::HeaderMap) -> Option<Duration> {
     let text = headers.get("grpc-timeout")?.to_str().ok()?;
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
     if digits.len() > 8 {

@@ -11,7 +11,7 @@ use proto::kvrpcpb::{
 use standalone::latches::Latches;
 use standalone::storage::MemStorage;
 
-use crate::concurrency::{HorizonFuture, Oracle};
+use crate::concurrency::{Oracle, TimestampFuture};
 use crate::timer::{Sleep, Timer};
 use crate::{Concurrency, Error, Result, TimeStamp, TxnApi};
 
@@ -19,6 +19,8 @@ use crate::{Concurrency, Error, Result, TimeStamp, TxnApi};
 const HORIZON: u64 = 1_000;
 /// The newest timestamp of the oracle after the jump.
 const AFTER_JUMP: u64 = 5_000;
+/// A timestamp that is a minute ahead of the oracle.
+const INVALID: u64 = 60_000 << 18;
 
 const KEY: &[u8] = b"key";
 
@@ -49,7 +51,7 @@ enum Call {
 struct Answering;
 
 impl Oracle for Answering {
-    fn horizon(&self) -> HorizonFuture<'_> {
+    fn timestamp(&self) -> TimestampFuture<'_> {
         Box::pin(ready(TimeStamp::new(AFTER_JUMP)))
     }
 }
@@ -57,7 +59,7 @@ impl Oracle for Answering {
 struct Silent;
 
 impl Oracle for Silent {
-    fn horizon(&self) -> HorizonFuture<'_> {
+    fn timestamp(&self) -> TimestampFuture<'_> {
         Box::pin(pending())
     }
 }
@@ -172,12 +174,12 @@ async fn a_timestamp_of_the_oracle_counts_after_a_jump() {
 async fn a_timestamp_ahead_of_the_oracle_is_refused_or_ignored() {
     let store = store(Answering);
     for call in REFUSING {
-        let answer = send(&store, call, AFTER_JUMP + 1).await;
+        let answer = send(&store, call, INVALID).await;
         let Err(Error::Key(error)) = answer else { panic!("{call:?}: {answer:?}") };
         assert!(error.abort.contains("from the future"), "{call:?}: {error:?}");
     }
     for call in IGNORING {
-        let answer = send(&store, call, AFTER_JUMP + 1).await;
+        let answer = send(&store, call, INVALID).await;
         assert!(answer.is_ok(), "{call:?}: {answer:?}");
     }
     assert_eq!(store.concurrency.max_ts(), TimeStamp::ZERO);
@@ -190,7 +192,7 @@ async fn a_new_store_asks_the_oracle_before_it_accepts_a_timestamp() {
         concurrency.set_oracle(Answering);
         let store: TxnApi<MemStorage> =
             TxnApi::new(Arc::default(), Latches::new(), concurrency, Arc::new(Impatient));
-        let answer = send(&store, call, AFTER_JUMP + 1).await;
+        let answer = send(&store, call, INVALID).await;
         assert_eq!(answer.is_err(), REFUSING.contains(&call), "{call:?}: {answer:?}");
         assert_eq!(store.concurrency.max_ts(), TimeStamp::ZERO, "{call:?}");
         let answer = send(&store, call, AFTER_JUMP).await;

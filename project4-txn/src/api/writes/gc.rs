@@ -5,8 +5,7 @@ use proto::kvrpcpb::{
     Context, DeleteRangeRequest, DeleteRangeResponse, GcRequest, GcResponse,
     UnsafeDestroyRangeRequest, UnsafeDestroyRangeResponse,
 };
-use standalone::turns::{Kind, Span};
-use standalone::{Storage, StorageReader as _};
+use standalone::Storage;
 
 use crate::api::{TxnApi, context};
 use crate::mvcc::MvccReader;
@@ -39,8 +38,8 @@ impl<S: Storage> TxnApi<S> {
         Ok(GcResponse::default())
     }
 
-    /// Removes a range of keys with all versions and locks. It ignores running transactions, but
-    /// waits for their running commands.
+    /// Removes a range of keys with all versions and locks. It ignores running transactions, as
+    /// TiKV does. A server removes only the values instead (`workarounds/deletion.rs`).
     ///
     /// # Errors
     /// Errors of the storage.
@@ -68,32 +67,7 @@ impl<S: Storage> TxnApi<S> {
         Ok(UnsafeDestroyRangeResponse::default())
     }
 
-    /// Deletes a range, unless `check` finds an obstacle, which is then returned. No command on the
-    /// range's keys runs between the check and the deletion.
-    pub(crate) async fn delete_range_unless<T>(
-        &self,
-        request: &DeleteRangeRequest,
-        check: impl FnOnce(&MvccReader) -> Result<Option<T>> + Send,
-    ) -> Result<Option<T>> {
-        let (start, end) = (&request.start_key[..], &request.end_key[..]);
-        let _turn = self.concurrency.turns().take(Kind::Blind, Span::range(start, end)).await;
-        let mut context = context(request.context.as_ref());
-        let reader = self.open(&context).await?;
-        if let Some(obstacle) = check(&MvccReader::new(&reader))? {
-            return Ok(Some(obstacle));
-        }
-        // As in `execute`: another leader may have written since the check.
-        context.term = reader.term();
-        drop(reader);
-        self.write_deletion(&context, start, end).await.map(|()| None)
-    }
-
     async fn destroy(&self, context: &Context, start: &[u8], end: &[u8]) -> Result<()> {
-        let _turn = self.concurrency.turns().take(Kind::Blind, Span::range(start, end)).await;
-        self.write_deletion(context, start, end).await
-    }
-
-    async fn write_deletion(&self, context: &Context, start: &[u8], end: &[u8]) -> Result<()> {
         self.storage.write(context, commands::delete_range(start, end)).await?;
         self.waits.released_all();
         Ok(())

@@ -103,7 +103,8 @@ impl Tracker {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Wraps a storage. All of the store's transactional writes must go through the result.
+    /// Wraps a storage. All of the store's transactional writes must go through the result. None of
+    /// them may be a [`Modify::DeleteRange`].
     pub(super) fn track<S>(&self, storage: Arc<S>) -> Arc<Tracked<S>> {
         Arc::new(Tracked { storage, tracker: self.clone() })
     }
@@ -177,11 +178,6 @@ fn begin_changes(tracker: &Tracker, skipped: RunKind, batch: &[Modify]) -> Vec<u
                 if split_version(key).is_some() =>
             {
                 stripes.push(tracker.state().runs(skipped).begin_change(key));
-            }
-            Modify::DeleteRange { cf: CF_WRITE, range }
-                if range.start.starts_with(&[TXN_PREFIX]) =>
-            {
-                stripes.extend(tracker.state().runs(skipped).begin_change_of_all());
             }
             _ => {}
         }

@@ -14,7 +14,6 @@
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::ops::Bound::{Included, Unbounded};
-use std::ops::Range;
 
 use super::{Leadership, split_version};
 
@@ -97,15 +96,6 @@ impl Runs {
         let stripe = stripe_of(record);
         self.stripes.entry(stripe).or_default().writes_in_flight += 1;
         stripe
-    }
-
-    /// Works like [`Runs::begin_change`], for a write that may change any record.
-    pub(super) fn begin_change_of_all(&mut self) -> Range<usize> {
-        self.by_oldest_key.clear();
-        for stripe in 0..STRIPE_COUNT {
-            self.stripes.entry(stripe).or_default().writes_in_flight += 1;
-        }
-        0..STRIPE_COUNT
     }
 
     /// Ends the changes of one write. `uncertain` is its term if it may still take effect there.

@@ -30,14 +30,12 @@ fn rollbacks(key: &'static str) -> [ResolveLockRequest; 3] {
 
 #[test]
 fn a_resolve_gives_a_prewritten_lock_the_outcome_of_its_primary() {
-    for create in [World::new, World::with_default_methods] {
-        for request in rollbacks("bea") {
-            let mut world = create();
-            world.change_primary(b"bea");
-            world.commit(b"carol", COMMIT).unwrap();
-            world.resolve(b"bea", request).unwrap();
-            assert_eq!(world.value(b"bea"), "new");
-        }
+    for request in rollbacks("bea") {
+        let mut world = World::new();
+        world.change_primary(b"bea");
+        world.commit(b"carol", COMMIT).unwrap();
+        world.resolve(b"bea", request).unwrap();
+        assert_eq!(world.value(b"bea"), "new");
     }
 }
 

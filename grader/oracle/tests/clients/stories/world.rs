@@ -7,20 +7,19 @@ use std::sync::{Arc, OnceLock, mpsc};
 use proto::kvrpcpb::{
     CheckSecondaryLocksRequest, CheckSecondaryLocksResponse, CheckTxnStatusRequest,
     CheckTxnStatusResponse, KeyError, MvccGetByKeyRequest, MvccInfo, PessimisticLockRequest,
-    PrewriteRequest, PrewriteResponse, ResolveLockRequest, ScanLockRequest,
+    PrewriteRequest, PrewriteResponse, ResolveLockRequest,
 };
 use sim::executor::Executor;
 use standalone::MemStorage;
 use standalone::latches::Latches;
 use txn::api::{Asking, Elsewhere};
+use txn::concurrency::{Oracle, TimestampFuture};
 use txn::timer::Timer as _;
-use txn::{
-    Caller, Cluster, Concurrency, Handlers, RegionLocks, Result, TimeStamp, TxnApi, Workarounds,
-};
+use txn::{Caller, Concurrency, Handlers, Result, TimeStamp, TxnApi, Workarounds};
 use txn_suite::harness::world::{commit, get, ms, rollback};
 
 use super::{SOON, START};
-use crate::cluster::{LETTERS, by_region, region_of, scanned_region};
+use crate::cluster::{LETTERS, by_region, region_of};
 use crate::project4::time::ManualTime;
 use crate::project4::tricky::{Inner, Tricky};
 use crate::sender::Server;
@@ -37,7 +36,7 @@ pub(super) struct Links {
     /// The time that a call takes for each of its keys, in milliseconds.
     delay_ms: Arc<AtomicU64>,
     questions: Arc<AtomicUsize>,
-    scans: Arc<AtomicUsize>,
+    timestamps: Arc<AtomicU64>,
     /// True if the stores refuse each other's rollbacks, as on a full disk.
     refuses_rollbacks: Arc<AtomicBool>,
 }
@@ -91,22 +90,6 @@ impl Elsewhere for Links {
             links.reach(&request.primary_key).await.kv_check_txn_status(request).await
         })
     }
-}
-
-/// The oracle's time is always `SOON`.
-impl Cluster for Links {
-    fn timestamp(&self) -> Asking<TimeStamp> {
-        Box::pin(std::future::ready(Ok(SOON.into())))
-    }
-
-    fn scan_locks(&self, request: ScanLockRequest) -> Asking<RegionLocks> {
-        let (letter, next_key) = scanned_region(&request);
-        let api = self.store(&[letter]).api;
-        self.scans.fetch_add(1, Ordering::Relaxed);
-        Box::pin(
-            async move { Ok(RegionLocks { response: api.kv_scan_lock(request).await?, next_key }) },
-        )
-    }
 
     fn resolve_locks(&self, request: ResolveLockRequest) -> Asking<()> {
         let links = self.clone();
@@ -120,20 +103,11 @@ impl Cluster for Links {
     }
 }
 
-/// An [`Elsewhere`] with only the methods that it must have.
-struct WithDefaults(Links);
-
-impl Elsewhere for WithDefaults {
-    fn check_secondary_locks(
-        &self,
-        start_version: u64,
-        keys: Vec<Vec<u8>>,
-    ) -> Asking<Vec<CheckSecondaryLocksResponse>> {
-        self.0.check_secondary_locks(start_version, keys)
-    }
-
-    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> Asking<()> {
-        self.0.roll_back(start_version, key)
+/// The oracle's time starts at `SOON`.
+impl Oracle for Links {
+    fn timestamp(&self) -> TimestampFuture<'_> {
+        let issued = self.timestamps.fetch_add(1, Ordering::Relaxed);
+        Box::pin(std::future::ready((SOON + issued).into()))
     }
 }
 
@@ -150,22 +124,17 @@ impl World {
 
     /// Creates a world in which the seed chooses the order of concurrent calls.
     pub(super) fn with_seed(seed: u64) -> Self {
-        World::start(seed, |links| Arc::new(links))
-    }
-
-    pub(super) fn with_default_methods() -> Self {
-        World::start(1, |links| Arc::new(WithDefaults(links)))
-    }
-
-    fn start(seed: u64, elsewhere: fn(Links) -> Arc<dyn Elsewhere>) -> Self {
         let (links, mut stores, mut storages) =
             (Links::default(), BTreeMap::new(), BTreeMap::new());
         for letter in LETTERS {
             let storage = Tricky::new(Inner::Memory(MemStorage::new()));
             let (shared, timer) = (Arc::new(storage.clone()), Arc::new(links.time.clone()));
-            let api = TxnApi::new(shared, Latches::new(), Concurrency::new(), timer);
-            let api = api.with_elsewhere(elsewhere(links.clone()));
-            let workarounds = Workarounds::in_cluster(Arc::new(links.clone()));
+            let concurrency = Concurrency::new();
+            concurrency.raise_horizon(TimeStamp::MAX);
+            concurrency.set_oracle(links.clone());
+            let api = TxnApi::new(shared, Latches::new(), concurrency, timer);
+            let api = api.with_elsewhere(Arc::new(links.clone()));
+            let workarounds = Workarounds::default();
             stores.insert(region_of(&[letter]), Server { api, workarounds });
             storages.insert(region_of(&[letter]), storage);
         }
@@ -190,9 +159,9 @@ impl World {
         self.links.questions.load(Ordering::Relaxed)
     }
 
-    /// Returns the number of pages of locks that stores have asked for.
-    pub(super) fn scans(&self) -> usize {
-        self.links.scans.load(Ordering::Relaxed)
+    /// Returns a new timestamp of the oracle.
+    pub(super) fn timestamp(&self) -> u64 {
+        SOON + self.links.timestamps.fetch_add(1, Ordering::Relaxed)
     }
 
     /// Works like [`World::call`], with the handlers that a server runs for this caller.
