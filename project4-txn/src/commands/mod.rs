@@ -70,7 +70,9 @@ mod status;
 use standalone::Modify;
 
 pub use commit::commit;
-pub(crate) use errors::{conflict, locked, primary_mismatch, txn_not_found};
+pub(crate) use errors::{
+    conflict, locked, pessimistic_lock_not_found, primary_mismatch, txn_not_found,
+};
 pub use finish::{
     Fate, TxnOutcome, absent_primary, async_fate, async_primary, is_outlived, outlived,
 };

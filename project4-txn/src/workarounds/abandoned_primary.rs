@@ -27,7 +27,7 @@ use proto::kvrpcpb::{
 use standalone::Storage;
 
 use super::handlers::{Caller, Handlers};
-use super::lost_locks::take_away;
+use super::lost_locks::{is_not_of_go, take_away};
 use super::own_primary::{outcome, unfinished};
 use crate::commands::{self, Decided};
 use crate::mvcc::{Lock, LockKind, MvccReader};
@@ -187,7 +187,7 @@ fn status_of_lock(
     refuse_secondary(reader, &request.primary_key, request.lock_ts, is_prewritten)?;
     let mut decided = commands::check_txn_status(reader, request)?;
     if decided.response.action() == Action::TtlExpirePessimisticRollback {
-        decided.modifies = take_away(reader, &request.primary_key, decided.modifies)?;
+        decided.modifies = take_away(reader, &request.primary_key, decided.modifies, is_not_of_go)?;
     }
     Ok(decided)
 }

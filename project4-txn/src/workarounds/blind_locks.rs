@@ -14,6 +14,7 @@
 use proto::kvrpcpb::PessimisticLockRequest;
 use proto::kvrpcpb::write_conflict::Reason;
 
+use super::lost_locks::mark_locked_again;
 use crate::commands::{self, Decided, Locking};
 use crate::mvcc::MvccReader;
 use crate::{Result, TimeStamp};
@@ -23,7 +24,8 @@ pub(super) fn lock_unless_changed(
     reader: &MvccReader,
     request: &PessimisticLockRequest,
 ) -> Result<Decided<Locking>> {
-    let decided = commands::pessimistic_lock(reader, request)?;
+    let mut decided = commands::pessimistic_lock(reader, request)?;
+    mark_locked_again(reader, &mut decided.modifies)?;
     if request.return_values || matches!(decided.response, Locking::Wait { .. }) {
         return Ok(decided);
     }

@@ -3,10 +3,10 @@
 //!
 //! | call | graded handler, in [`api`](crate::api) | a server's handler |
 //! |---|---|---|
-//! | KvPrewrite | `kv_prewrite` | all: `prewrite.rs`. Rust: also `checked_keys.rs`, `second_commit.rs` |
+//! | KvPrewrite | `kv_prewrite` | all: `prewrite.rs`. Rust: also `checked_keys.rs`, `pessimistic_rollback.rs`, `second_commit.rs` |
 //! | KvCommit | `kv_commit` | Rust: `second_commit.rs` |
-//! | KvPessimisticLock | `kv_pessimistic_lock` | Rust: `blind_locks.rs` |
-//! | KVPessimisticRollback | `kv_pessimistic_rollback` | Go, Java: `lost_locks.rs` |
+//! | KvPessimisticLock | `kv_pessimistic_lock` | Rust: `blind_locks.rs`, `lost_locks.rs` |
+//! | KVPessimisticRollback | `kv_pessimistic_rollback` | all: `lost_locks.rs`. Rust: also `pessimistic_rollback.rs` |
 //! | KvBatchRollback | `kv_batch_rollback` | Rust: `own_primary.rs` |
 //! | KvCheckTxnStatus | `kv_check_txn_status` | all: `abandoned_primary.rs`. Rust: also `status.rs` |
 //! | KvCleanup | `kv_cleanup` | all: `abandoned_primary.rs` |
@@ -15,7 +15,7 @@
 //! | KvDeleteRange | `kv_delete_range` | all: `deletion.rs` |
 //!
 //! A caller that a row does not name gets the graded handler, and so does every other call. Our own
-//! programs count as Rust, except in `blind_locks.rs` and `second_commit.rs`.
+//! programs count as Rust, except for pessimistic locks and in `second_commit.rs`.
 
 use proto::kvrpcpb::{
     BatchRollbackRequest, BatchRollbackResponse, CheckSecondaryLocksRequest,
@@ -30,6 +30,7 @@ use standalone::Storage;
 use super::blind_locks::lock_unless_changed;
 use super::checked_keys::lock_checked_keys;
 use super::deletion::Deletions;
+use super::lost_locks::is_not_of_go;
 use super::prewrite::ServerRules;
 use super::second_commit::Completed;
 use crate::{Result, TxnApi};
@@ -120,8 +121,9 @@ impl<S: Storage> Handlers<S> {
         request: PessimisticRollbackRequest,
     ) -> Result<PessimisticRollbackResponse> {
         match self.caller {
+            Caller::Rust if has_recovery() => self.release_and_end(request).await,
             Caller::Java | Caller::Other if has_recovery() => {
-                self.release_with_records(request).await
+                self.release_with_records(request, is_not_of_go).await
             }
             _ => self.api.kv_pessimistic_rollback(request).await,
         }

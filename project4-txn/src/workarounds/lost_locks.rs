@@ -8,27 +8,58 @@
 //! The Go client needs no record, and a record could harm it: it may go on under another primary,
 //! and lock the key again. Only that client sets `min_commit_ts` in its pessimistic locks.
 //!
+//! The Rust client can also lose a lock by itself. If a batch of locks fails, it releases the batch's
+//! other keys, even those that it held before. So a lock that is taken again gets a mark, and its
+//! release leaves a record. A program that held none of the keys may repeat its batch.
+//!
 //! | the call that removes the lock | its record comes from |
 //! |---|---|
 //! | CheckTxnStatus, at an expired primary | `abandoned_primary.rs` |
-//! | PessimisticRollback of Go and Java | this file |
+//! | PessimisticRollback | this file |
 //! | ResolveLock, Cleanup and CheckSecondaryLocks | the ordinary command |
 //!
-//! Test: `an_owner_that_has_lost_its_lock_cannot_lock_the_key_again`.
+//! Tests: `an_owner_that_has_lost_its_lock_cannot_lock_the_key_again`, and
+//! `a_key_that_rust_held_before_a_failed_batch_cannot_be_locked_again`.
 
 use proto::kvrpcpb::{
     BatchRollbackRequest, PessimisticRollbackRequest, PessimisticRollbackResponse,
     ResolveLockRequest,
 };
+use standalone::engine::CF_LOCK;
 use standalone::{Modify, Storage};
 
 use super::handlers::Handlers;
 use crate::Result;
 use crate::commands::{self, Decided};
-use crate::mvcc::MvccReader;
+use crate::mvcc::{Lock, MvccReader};
+
+/// The `txn_size` of a pessimistic lock that was taken again. Such a lock has no other use for that
+/// field, and stores of 0.1.27 would refuse a new one.
+const LOCKED_AGAIN_MARK: u64 = 1;
+
+/// Marks the locks in a lock request's changes that an earlier call of the owner has taken.
+pub(super) fn mark_locked_again(reader: &MvccReader, modifies: &mut [Modify]) -> Result<()> {
+    for modify in modifies {
+        // A retry of the same call has the same `for_update_ts`, and so writes nothing.
+        if let Modify::Put { cf: CF_LOCK, key, value } = modify
+            && reader.inner().get_cf(CF_LOCK, key)?.is_some()
+        {
+            *value = Lock { txn_size: LOCKED_AGAIN_MARK, ..Lock::parse(value)? }.to_bytes();
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn was_locked_again(lock: &Lock) -> bool {
+    lock.txn_size == LOCKED_AGAIN_MARK
+}
+
+pub(super) fn is_not_of_go(lock: &Lock) -> bool {
+    lock.min_commit_ts.is_zero()
+}
 
 /// Returns the changes that take away the pessimistic lock on `key`: the ordinary `removal`, or a
-/// rollback if the owner needs a record.
+/// rollback if the lock `needs_record`.
 ///
 /// # Errors
 /// Errors of the storage.
@@ -36,9 +67,10 @@ pub(super) fn take_away(
     reader: &MvccReader,
     key: &[u8],
     removal: Vec<Modify>,
+    needs_record: fn(&Lock) -> bool,
 ) -> Result<Vec<Modify>> {
     match reader.load_lock(key)? {
-        Some(lock) if lock.min_commit_ts.is_zero() && !removal.is_empty() => {
+        Some(lock) if needs_record(&lock) && !removal.is_empty() => {
             let (start_version, keys) = (lock.start_ts.get(), vec![key.to_vec().into()]);
             let request = BatchRollbackRequest { start_version, keys, ..Default::default() };
             Ok(commands::batch_rollback(reader, &request)?.modifies)
@@ -48,14 +80,14 @@ pub(super) fn take_away(
 }
 
 impl<S: Storage> Handlers<S> {
-    /// Works like the graded `kv_pessimistic_rollback`, but a lock without a `min_commit_ts` leaves
-    /// a rollback record. This is for a sender that cannot be the owner of such a lock.
+    /// Works like the graded `kv_pessimistic_rollback`, but a lock that `needs_record` leaves one.
     ///
     /// # Errors
     /// `StaleCommand`, if the oracle is needed and silent. Errors of the storage.
     pub(super) async fn release_with_records(
         &self,
         request: PessimisticRollbackRequest,
+        needs_record: fn(&Lock) -> bool,
     ) -> Result<PessimisticRollbackResponse> {
         let PessimisticRollbackRequest { context, start_version, for_update_ts, keys } = request;
         let search = ResolveLockRequest { context, start_version, keys, ..Default::default() };
@@ -72,7 +104,7 @@ impl<S: Storage> Handlers<S> {
                         keys,
                     };
                     let removal = commands::pessimistic_rollback(reader, &one)?.modifies;
-                    modifies.extend(take_away(reader, key, removal)?);
+                    modifies.extend(take_away(reader, key, removal, needs_record)?);
                 }
                 Ok(Decided::new(modifies, PessimisticRollbackResponse::default()))
             })

@@ -13,6 +13,7 @@
 //! | Go | decides an async commit that its owner may roll back | lets the primary decide first | `own_primary.rs` |
 //! | any | asks at a primary that the owner has abandoned | decides nothing there | `abandoned_primary.rs` |
 //! | Rust 0.4.0, Python 0.0.4 | does not notice that its lock was removed | leaves a record | `lost_locks.rs` |
+//! | Rust 0.4.0, Python 0.0.4 | reports the rollback of a committed transaction | asks its primary | `pessimistic_rollback.rs` |
 //! | Rust 0.4.0, Python 0.0.4 | locks a key after reading it without a lock | reports a conflict | `blind_locks.rs` |
 //! | Rust 0.4.0, Python 0.0.4 | commits twice, at two timestamps | commits the secondaries first | `second_commit.rs` |
 //! | any | deletes records that other locks need | removes only the values | `deletion.rs` |
@@ -44,6 +45,7 @@ mod lost_locks;
 #[cfg(feature = "server")]
 mod overlooked;
 mod own_primary;
+mod pessimistic_rollback;
 mod prewrite;
 #[cfg(feature = "server")]
 mod requests;

@@ -77,7 +77,7 @@ impl<S: Storage> Handlers<S> {
         &self,
         request: &PrewriteRequest,
     ) -> Result<PrewriteResponse> {
-        let rules = ServerRules::default();
+        let rules = ServerRules { needs_locks: request.for_update_ts > 0, ..Default::default() };
         let response = self.api.prewrite(request, &rules).await?;
         let takes_new_timestamp = response.one_pc_commit_ts == 0 && response.min_commit_ts == 0;
         if let Some(&commit_ts) = rules.earlier_commit_ts.get().filter(|_| takes_new_timestamp) {

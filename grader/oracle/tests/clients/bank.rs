@@ -178,8 +178,19 @@ async fn rust_transfer(net: &Net) {
         if is_pessimistic && !for_update {
             net.note(txn.start, Event::ReadWithoutLock);
         }
+        let has_batches = is_pessimistic && for_update;
+        if has_batches && net.chance(15) {
+            txn.lock_in_failed_batch(&accounts[0]).await?;
+            net.note(txn.start, Event::ReleasedNewKey);
+        }
         for account in &accounts {
             values.push(txn.read(account, for_update).await?);
+        }
+        if has_batches && net.chance(15) {
+            net.note(txn.start, Event::ReleasedHeldKey);
+            txn.lock_in_failed_batch(&accounts[0]).await?;
+            net.sleep(net.between(TICK, 1_000)).await;
+            txn.read(&accounts[0], true).await?;
         }
         if is_pessimistic && net.chance(40) {
             net.sleep(net.between(TTL, 2 * TTL)).await;

@@ -67,6 +67,9 @@ pub(crate) enum Event {
     By(Sender),
     /// It has locked a key again in order to write it.
     LockedAgain,
+    /// A failed batch of locks has released a key that it did not hold before, or one that it held.
+    ReleasedNewKey,
+    ReleasedHeldKey,
     /// It is pessimistic, and has read its keys without locking them.
     ReadWithoutLock,
     /// Its client has called `commit` again, after an error.
@@ -189,7 +192,8 @@ impl History {
         let txn = self.txn(start);
         let expires = start / ms(1) + txn.ttl.unwrap_or_default();
         let has_given_up = matches!(txn.outcome, Some(Outcome::Aborted(_)))
-            || txn.events.contains(&Event::RollbackAfterUnknownOutcome);
+            || txn.events.contains(&Event::RollbackAfterUnknownOutcome)
+            || txn.events.contains(&Event::ReleasedHeldKey);
         if now <= expires && !has_given_up && !is_collected {
             let failure = Failure::broke(
                 "a live transaction was rolled back by another client",

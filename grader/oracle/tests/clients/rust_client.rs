@@ -10,9 +10,9 @@
 //!   have committed.
 //! - It applies a status to the owner's locks in a whole region, whichever lock it has met.
 //!
-//! In a pessimistic transaction, the program reads with `get_for_update` or with a plain `get`. It rolls
-//! back if a call fails while it holds locks, and takes only a key error as proof that a commit has
-//! failed.
+//! In a pessimistic transaction, the program reads with `get_for_update` or with a plain `get`. It repeats
+//! a failed batch of locks, and rolls back if another call fails while it holds locks. It takes only a
+//! key error as proof that a commit has failed.
 
 use std::collections::BTreeMap;
 
@@ -99,6 +99,13 @@ impl RustTransaction {
         self.net.state().history.txn(self.start).writes.insert(key.clone(), Some(value.clone()));
         self.writes.insert(key.clone(), value);
         Ok(())
+    }
+
+    /// Locks a key in a batch that fails in another region. The client then releases the key, even
+    /// if it held the key before.
+    pub async fn lock_in_failed_batch(&mut self, key: &Key) -> Result<(), CallError> {
+        self.lock(key, true).await?;
+        self.roll_back_keys(&[key]).await
     }
 
     fn add_key(&mut self, key: &Key) {
@@ -202,15 +209,14 @@ impl RustTransaction {
         self.roll_back().await;
     }
 
-    /// Rolls back in all regions at once. A pessimistic transaction only releases its pessimistic
-    /// locks, so its success says nothing about the outcome.
+    /// Rolls back in all regions at once. The program takes a success for proof of the outcome.
     async fn roll_back(&self) {
         let regions = by_region(self.keys.iter().map(Vec::as_slice));
         let answers = join_all(regions.values().map(|keys| self.roll_back_keys(keys))).await;
         if answers.iter().any(|answer| matches!(answer, Err(CallError::Key(_)))) {
             self.net.note(self.start, Event::RollbackRefused);
         }
-        if !self.options.is_pessimistic && answers.iter().all(Result::is_ok) {
+        if answers.iter().all(Result::is_ok) {
             self.report(Outcome::Aborted("its rollback has succeeded".into()));
         }
     }

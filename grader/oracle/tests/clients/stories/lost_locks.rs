@@ -1,7 +1,7 @@
-//! Another client removes a pessimistic lock, and its owner then locks the key again.
+//! A pessimistic lock is removed, and its owner then locks the key again.
 
-use proto::kvrpcpb::{Action, MvccInfo, PessimisticRollbackRequest};
-use txn::{Caller, Error};
+use proto::kvrpcpb::{Action, MvccInfo, PessimisticLockRequest, PessimisticRollbackRequest};
+use txn::{Caller, Error, Result};
 use txn_suite::harness::world::ms;
 
 use super::{LATE, START, World, go_lock, question_about_pessimistic_lock, rust_lock, write};
@@ -23,6 +23,23 @@ impl World {
         let request =
             PessimisticRollbackRequest { context: None, start_version: START, for_update_ts, keys };
         self.serve(b"alice", Caller::Other, |it| it.kv_pessimistic_rollback(request)).unwrap();
+    }
+
+    /// Sends the Rust client's `get_for_update`.
+    pub(super) fn lock_as_rust(&mut self, key: &[u8], for_update_ts: u64) -> Result<()> {
+        let request = PessimisticLockRequest {
+            return_values: true,
+            ..rust_lock(key, b"alice", for_update_ts)
+        };
+        self.serve(key, Caller::Rust, |it| it.kv_pessimistic_lock(request)).map(drop)
+    }
+
+    /// Sends what the Rust client sends after a failed batch of locks, and for its `rollback`.
+    pub(super) fn release_as_rust(&mut self, key: &[u8], for_update_ts: u64) -> Result<()> {
+        let keys = vec![key.to_vec().into()];
+        let request =
+            PessimisticRollbackRequest { context: None, start_version: START, for_update_ts, keys };
+        self.serve(key, Caller::Rust, |it| it.kv_pessimistic_rollback(request)).map(drop)
     }
 }
 
@@ -57,4 +74,26 @@ fn a_release_that_removes_no_lock_leaves_no_record() {
     world.release_as_go(&["alice", "amy", "ann"], START);
     assert_eq!([world.value(b"alice"), world.value(b"amy")], ["locked", "locked"]);
     assert_eq!(world.stored(b"ann"), MvccInfo::default());
+}
+
+#[test]
+fn a_key_that_rust_held_before_a_failed_batch_cannot_be_locked_again() {
+    let mut world = World::new();
+    world.lock_as_rust(b"alice", START).unwrap();
+    world.lock_as_rust(b"alice", START + 1).unwrap();
+    world.release_as_rust(b"alice", START + 1).unwrap();
+    assert_eq!(world.value(b"alice"), "absent");
+    let again = world.lock_as_rust(b"alice", START + 2);
+    assert!(matches!(&again, Err(Error::Key(error)) if error.conflict.is_some()), "{again:?}");
+}
+
+#[test]
+fn rust_may_repeat_a_failed_batch_if_it_held_none_of_its_keys() {
+    let mut world = World::new();
+    for for_update_ts in START..START + 3 {
+        // The client repeats a request whose answer was lost, with the same timestamp.
+        (0..2).for_each(|_| world.lock_as_rust(b"alice", for_update_ts).unwrap());
+        world.release_as_rust(b"alice", for_update_ts).unwrap();
+        assert_eq!(world.stored(b"alice"), MvccInfo::default());
+    }
 }

@@ -10,6 +10,7 @@ mod deletion;
 mod lost_locks;
 mod own_client;
 mod own_primary;
+mod pessimistic_rollback;
 mod second_commit;
 mod world;
 
