@@ -2,9 +2,9 @@
 //! needs this file.
 //!
 //! A swap reads `old`, a plain put writes its value, and the swap then writes `new`. The put was
-//! acknowledged, but no order of the two gives that result. The same happens to a transaction's
-//! command if a range is deleted between its read and its write. [Latches](crate::latches) do not
-//! help: a deletion does not know its keys, and puts of one key should not wait for each other.
+//! acknowledged, but no order of the two gives that result. The same happens if a range is deleted
+//! between the read and the write. [Latches](crate::latches) do not help: a deletion does not know its
+//! keys, and puts of one key should not wait for each other.
 //!
 //! So both kinds of writes first take a turn here, in the order of their arrival. Each waits for the
 //! earlier turns of the *other* kind that overlap its keys. It holds no latch meanwhile, so there is
@@ -48,7 +48,7 @@ impl Span {
     }
 
     /// Returns true if the two spans have a key in common.
-    pub fn overlaps(&self, other: &Span) -> bool {
+    fn overlaps(&self, other: &Span) -> bool {
         self.starts_before_end_of(other) && other.starts_before_end_of(self)
     }
 

@@ -47,6 +47,10 @@
 //!   region is in sync, and the leader learns the scheduler's safe point before that. No leader
 //!   collects above the scheduler's safe point.
 //!
+//! A write would miss a conflict with a collected record, but it should not need the scheduler. So no
+//! leader collects the last ten seconds, and a region that is not in sync refuses only the
+//! transactions that were nearly that old when it got its leader.
+//!
 //! # Invariants
 //!
 //! - `max_ts` never decreases. It is never [`TimeStamp::MAX`], and never above the *horizon*, the
@@ -65,12 +69,18 @@ use std::task::{Poll, Waker};
 
 use proto::kvrpcpb::KeyError;
 
-use crate::mvcc::key::encode;
 use crate::mvcc::{Lock, Reading};
 use crate::{Result, TimeStamp};
+use oracle::CLOCK_SKEW_MARGIN_MS;
 #[cfg(feature = "server")]
 pub(crate) use oracle::horizon_at;
 pub use oracle::{Oracle, TimestampFuture};
+
+/// The age that a record must have before a cluster collects it, in milliseconds.
+const MIN_GARBAGE_AGE_MS: u64 = 10_000;
+
+/// The longest time by which a store's horizon lags behind the oracle, in milliseconds.
+const MAX_HORIZON_LAG_MS: u64 = 3_000;
 
 /// The timestamps and memory locks of a store, shared by all its regions. Clones share the state.
 #[derive(Clone, Default)]
@@ -94,8 +104,9 @@ struct State {
     /// The user keys that are about to be locked.
     locks: BTreeMap<Vec<u8>, InMemory>,
     next_ticket: u64,
-    /// The unsynced regions, each with the leadership for which [`Concurrency::unsync`] was called.
-    unsynced_leaderships: BTreeMap<u64, u64>,
+    /// The unsynced regions, each with the leadership for which [`Concurrency::unsync`] was called, and
+    /// the timestamp up to which earlier leaders may have collected.
+    unsynced_leaderships: BTreeMap<u64, (u64, TimeStamp)>,
     region_sync_wakers: Vec<Waker>,
 }
 
@@ -109,6 +120,13 @@ struct InMemory {
 impl State {
     fn horizon(&self) -> TimeStamp {
         self.horizon.unwrap_or(TimeStamp::MAX)
+    }
+
+    /// Returns the timestamp that is this old, in a cluster that collects garbage.
+    fn ago(&self, age_ms: u64) -> Option<TimeStamp> {
+        let now_ms = self.horizon().physical().saturating_sub(CLOCK_SKEW_MARGIN_MS);
+        let ts = TimeStamp::at_millis(now_ms.saturating_sub(age_ms));
+        (self.is_in_cluster && self.scheduler_safe_point.is_some()).then_some(ts)
     }
 
     /// Refuses a safe point that the oracle cannot have issued.
@@ -240,20 +258,8 @@ impl Concurrency {
     /// that no earlier leadership of the region had.
     pub fn unsync(&self, region: u64, leadership: u64) {
         let mut state = self.state();
-        state.unsynced_leaderships.insert(region, leadership);
-    }
-
-    /// Removes the memory locks of `[start, end)`, because this store became the leader there. The
-    /// range consists of positions (see [`key`](crate::mvcc::key)); an empty `end` means no bound.
-    ///
-    /// These locks belong to writes of an earlier term whose outcome was unknown. Their outcome is
-    /// decided now: either the storage shows the write to every reader of the new term, or it will
-    /// never happen. [`Concurrency::in_cluster`] keeps no such locks, and needs no such call.
-    pub fn forget(&self, start: &[u8], end: &[u8]) {
-        self.state().locks.retain(|key, _| {
-            let position = encode(key);
-            &position[..] < start || (!end.is_empty() && &position[..] >= end)
-        });
+        let collected = state.ago(MIN_GARBAGE_AGE_MS - MAX_HORIZON_LAG_MS).unwrap_or_default();
+        state.unsynced_leaderships.insert(region, (leadership, collected));
     }
 
     /// Marks `region` as in sync. The oracle must have issued `ts` after this leadership began. A
@@ -266,7 +272,7 @@ impl Concurrency {
         }
         self.raise(ts);
         let mut state = self.state();
-        if state.unsynced_leaderships.get(&region) == Some(&leadership) {
+        if state.unsynced_leaderships.get(&region).is_some_and(|(known, _)| *known == leadership) {
             state.unsynced_leaderships.remove(&region);
         }
         let woken = std::mem::take(&mut state.region_sync_wakers);
@@ -277,6 +283,12 @@ impl Concurrency {
     /// Returns true if this store may choose commit timestamps in `region`.
     pub fn is_synced(&self, region: u64) -> bool {
         !self.state().unsynced_leaderships.contains_key(&region)
+    }
+
+    /// Returns true if a transaction may be below a safe point that only an earlier leader has known.
+    pub(crate) fn may_be_collected(&self, region: u64, start_ts: TimeStamp) -> bool {
+        let unsynced = self.state().unsynced_leaderships.get(&region).copied();
+        unsynced.is_some_and(|(_, collected)| start_ts < collected)
     }
 
     /// Returns a future that completes when `region` is in sync.
@@ -299,6 +311,7 @@ impl Concurrency {
     /// - `abort`: `ts` is in the future, and would block all writes until then.
     /// - `abort`: `ts` is above the scheduler's safe point. Other stores would not refuse reads of
     ///   the collected versions.
+    /// - `abort`: `ts` is too recent for a cluster.
     pub fn raise_safe_point(&self, ts: TimeStamp) -> Result<()> {
         let mut state = self.state();
         state.check_safe_point(ts)?;
@@ -309,6 +322,10 @@ impl Concurrency {
                 "safe point {ts} is above the scheduler's, which is {known}: raise that one first \
                  (UpdateGCSafePoint); stores learn it within seconds"
             );
+            return Err(KeyError { abort, ..Default::default() }.into());
+        }
+        if state.ago(MIN_GARBAGE_AGE_MS).is_some_and(|oldest| ts > oldest) {
+            let abort = format!("safe point {ts} is less than ten seconds old: call again then");
             return Err(KeyError { abort, ..Default::default() }.into());
         }
         state.safe_point = state.safe_point.max(ts);
@@ -349,6 +366,13 @@ impl Concurrency {
              deleted: begin a new transaction"
         );
         Err(KeyError { abort, ..Default::default() }.into())
+    }
+
+    /// Returns the highest safe point that [`Concurrency::raise_safe_point`] takes in a cluster.
+    #[cfg(feature = "server")]
+    pub(crate) fn collectable(&self) -> TimeStamp {
+        let state = self.state();
+        state.safe_point.min(state.ago(MIN_GARBAGE_AGE_MS).unwrap_or(TimeStamp::MAX))
     }
 
     /// Returns the number of memory locks.

@@ -2,8 +2,8 @@
 
 use proto::errorpb::{self, StaleCommand};
 use proto::kvrpcpb::{
-    KeyError, PessimisticLockKeyResult, PessimisticLockKeyResultType, PessimisticLockRequest,
-    PessimisticLockResponse,
+    Context, KeyError, PessimisticLockKeyResult, PessimisticLockKeyResultType,
+    PessimisticLockRequest, PessimisticLockResponse,
 };
 use standalone::Storage;
 
@@ -102,7 +102,7 @@ impl<S: Storage> TxnApi<S> {
         request: &PessimisticLockRequest,
         command: LockCommand,
     ) -> Result<Decided<Attempt>> {
-        self.check_age(request.start_version)?;
+        self.check_records(request.context.as_ref(), request.start_version)?;
         if commands::reads_values(request) {
             let keys = request.mutations.iter().map(|mutation| &mutation.key[..]);
             self.read_in_write(request.start_version, request.for_update_ts, keys)?;
@@ -122,6 +122,25 @@ impl<S: Storage> TxnApi<S> {
             }
         };
         Ok(Decided::new(decided.modifies, attempt))
+    }
+
+    /// Works like `check_age`, and also refuses a transaction that a new leader cannot check yet.
+    ///
+    /// # Errors
+    /// Also `StaleCommand`.
+    pub(super) fn check_records(
+        &self,
+        context: Option<&Context>,
+        start_version: u64,
+    ) -> Result<()> {
+        let region = context.map_or(0, |context| context.region_id);
+        // This comes first, because a region learns the safe point before it is in sync.
+        if self.concurrency.may_be_collected(region, start_version.into()) {
+            return Err(later(format!(
+                "region {region} has a new leader without a safe point: retry"
+            )));
+        }
+        self.check_age(start_version)
     }
 
     /// Waits until the region's `max_ts` is in sync.

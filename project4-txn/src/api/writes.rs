@@ -87,7 +87,7 @@ impl<S: Storage> TxnApi<S> {
     /// is not above the safe point.
     fn read_in_prewrite(&self, request: &PrewriteRequest) -> Result<()> {
         let (start, at) = (request.start_version, request.for_update_ts);
-        self.check_age(start)?;
+        self.check_records(request.context.as_ref(), start)?;
         self.read_in_write(start, at, commands::keys_read(request))
     }
 

@@ -16,7 +16,7 @@ use super::Concurrency;
 use crate::TimeStamp;
 
 /// The margin for differences between clocks, in milliseconds.
-const CLOCK_SKEW_MARGIN_MS: u64 = 10_000;
+pub(super) const CLOCK_SKEW_MARGIN_MS: u64 = 10_000;
 
 /// The future of [`Oracle::timestamp`].
 pub type TimestampFuture<'a> = Pin<Box<dyn Future<Output = TimeStamp> + Send + 'a>>;

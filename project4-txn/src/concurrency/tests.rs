@@ -1,12 +1,12 @@
 //! Tests `max_ts` when leaders change: what a store must wait for when it becomes the leader, which
-//! locks it must forget, and which timestamps it must refuse. The suites of stage 4B test what the
+//! locks it must drop, and which timestamps it must refuse. The suites of stage 4B test what the
 //! store must remember.
 
 use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
-use crate::mvcc::key::encode;
+use super::oracle::horizon_at;
 use crate::mvcc::{Lock, LockKind, Reading};
 use crate::{Concurrency, Error, TimeStamp};
 
@@ -37,40 +37,6 @@ fn may_read(concurrency: &Concurrency, at: u64) -> bool {
     }
 }
 
-/// Leaves a lock in memory, as a write with an unknown result does.
-fn left_in_memory(concurrency: &Concurrency) {
-    concurrency.promise(ts(11), lock(), [KEY]).keep();
-    assert!(!may_read(concurrency, 20), "the write may still come");
-}
-
-/// When the result of a write is unknown, its locks stay in memory, since it may still be applied.
-///
-/// When this store becomes the region's leader again, the result is decided: the write is in the
-/// log, or it never will be. So the store must drop these locks. Otherwise they would block the
-/// key's readers forever, and no client could resolve them, because they are not in the storage.
-#[test]
-fn a_new_leadership_forgets_earlier_promises() {
-    let concurrency = Concurrency::new();
-    left_in_memory(&concurrency);
-    concurrency.forget(&[], &[]);
-    assert!(may_read(&concurrency, 20));
-
-    // Only the locks of this region are dropped. Its end key does not belong to it.
-    let (before, at, after) = (encode(b"kex"), encode(KEY), encode(b"kez"));
-    for (start, end, forgotten) in [
-        (&before[..], &after[..], true),
-        (&at[..], &after[..], true),
-        (&before[..], &[][..], true),
-        (&before[..], &at[..], false),
-        (&after[..], &[][..], false),
-    ] {
-        let concurrency = Concurrency::new();
-        left_in_memory(&concurrency);
-        concurrency.forget(start, end);
-        assert_eq!(may_read(&concurrency, 20), forgotten, "[{start:?}, {end:?})");
-    }
-}
-
 /// In a cluster, the key's next write goes to another leader, so a kept lock would stay forever.
 #[test]
 fn a_store_of_a_cluster_keeps_no_lock_after_its_request() {
@@ -81,14 +47,12 @@ fn a_store_of_a_cluster_keeps_no_lock_after_its_request() {
     assert!(may_read(&concurrency, 20));
 }
 
-/// Only the lock is dropped, not the timestamps. Commit timestamps after the change are still above
-/// all earlier reads.
+/// Commit timestamps after a change of leader are still above all earlier reads.
 #[test]
 fn max_ts_is_not_forgotten() {
     let concurrency = Concurrency::new();
     assert!(may_read(&concurrency, 500));
     concurrency.unsync(1, 1);
-    concurrency.forget(&[], &[]);
     concurrency.sync(1, 1, ts(300));
     assert_eq!(concurrency.promise(ts(11), lock(), [KEY]).min_commit_ts(), ts(501));
 }
@@ -150,4 +114,34 @@ fn a_new_leader_follows_a_jump_of_the_oracle() {
     concurrency.unsync(1, 7);
     concurrency.sync(1, 7, ts(5_000));
     assert_eq!(concurrency.promise(ts(11), lock(), [KEY]).min_commit_ts(), ts(5_001));
+}
+
+/// Returns a store of a cluster whose oracle is at this second, and whose safe point is there, too.
+fn in_cluster_at(second: u64) -> Concurrency {
+    let concurrency = Concurrency::in_cluster();
+    concurrency.raise_horizon(horizon_at(second * 1_000));
+    concurrency.learn_safe_point(at_second(second)).unwrap();
+    concurrency
+}
+
+fn at_second(second: u64) -> TimeStamp {
+    TimeStamp::at_millis(second * 1_000)
+}
+
+/// Whatever one leader may have collected, the next one doubts, even if its horizon lags behind.
+#[test]
+fn a_new_leader_doubts_exactly_the_transactions_that_may_have_lost_records() {
+    let old_leader = in_cluster_at(100);
+    old_leader.raise_safe_point(at_second(90)).unwrap();
+    old_leader.raise_safe_point(at_second(90).next()).unwrap_err();
+
+    let new_leader = in_cluster_at(98);
+    new_leader.unsync(1, 1);
+    // The time that passes without a scheduler makes no transaction doubtful.
+    new_leader.raise_horizon(horizon_at(500_000));
+    assert!(new_leader.may_be_collected(1, at_second(90)));
+    assert!(!new_leader.may_be_collected(1, at_second(91)));
+    assert!(!new_leader.may_be_collected(2, at_second(90)), "this region is in sync");
+    new_leader.sync(1, 1, at_second(500));
+    assert!(!new_leader.may_be_collected(1, at_second(90)));
 }

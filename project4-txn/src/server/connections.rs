@@ -11,8 +11,8 @@ use std::time::Duration;
 use multiraft::raftstore::server::{Links, Pd, Stores};
 use proto::kvrpcpb::{
     BatchRollbackRequest, BatchRollbackResponse, CheckSecondaryLocksRequest,
-    CheckSecondaryLocksResponse, CheckTxnStatusRequest, CheckTxnStatusResponse, DeleteRangeRequest,
-    DeleteRangeResponse, ResolveLockRequest, ResolveLockResponse,
+    CheckSecondaryLocksResponse, CheckTxnStatusRequest, CheckTxnStatusResponse, Context,
+    DeleteRangeRequest, DeleteRangeResponse, ResolveLockRequest, ResolveLockResponse,
 };
 use proto::tikvpb::tikv_client::TikvClient;
 use proto::tikvpb::tikv_server::Tikv;
@@ -104,32 +104,59 @@ impl Connections {
     }
 }
 
+/// A request that one store sends to another.
+pub(super) trait Call: Clone {
+    type Response;
+
+    /// Sends the request with this context, but keeps the `task_id` of its own.
+    ///
+    /// # Errors
+    /// There is no answer, or the answer means that the call must be repeated.
+    async fn send(&self, store: Connection, context: Context) -> Result<Self::Response, Status>;
+}
+
 macro_rules! calls {
-    ($($method:ident($request:ty) -> $response:ty;)+) => {
-        impl Connection {
-            $(pub(super) async fn $method(self, request: $request) -> Result<$response, Status> {
+    ($($method:ident($request:ident) -> $response:ty, accepted if $is_answer:expr;)+) => {
+        $(impl Call for $request {
+            type Response = $response;
+
+            async fn send(&self, store: Connection, context: Context) -> Result<$response, Status> {
+                let task_id = self.context.as_ref().map_or(0, |own| own.task_id);
+                let request = $request { context: Some(Context { task_id, ..context }), ..self.clone() };
                 let call = async {
-                    match self {
+                    match store {
                         Connection::OtherStore(mut store) => store.$method(request).await,
                         Connection::ThisStore(service) => {
-                            let service = service.upgrade().ok_or_else(stopping)?;
-                            service.$method(sent_by_store(request)).await
+                            service.upgrade().ok_or_else(stopping)?.$method(sent_by_store(request)).await
                         }
                     }
                 };
                 let late = |_| Status::deadline_exceeded("the store has not answered in time");
-                Ok(timeout(CALL_TIMEOUT, call).await.map_err(late)??.into_inner())
-            })+
-        }
+                let response = timeout(CALL_TIMEOUT, call).await.map_err(late)??.into_inner();
+                let is_answer: fn(&$response) -> bool = $is_answer;
+                if is_answer(&response) {
+                    return Ok(response);
+                }
+                Err(Status::unavailable(response.region_error.unwrap_or_default().message))
+            }
+        })+
     };
 }
 
 calls! {
-    kv_batch_rollback(BatchRollbackRequest) -> BatchRollbackResponse;
-    kv_check_secondary_locks(CheckSecondaryLocksRequest) -> CheckSecondaryLocksResponse;
-    kv_check_txn_status(CheckTxnStatusRequest) -> CheckTxnStatusResponse;
-    kv_delete_range(DeleteRangeRequest) -> DeleteRangeResponse;
-    kv_resolve_lock(ResolveLockRequest) -> ResolveLockResponse;
+    kv_batch_rollback(BatchRollbackRequest) -> BatchRollbackResponse,
+        accepted if |it| it.region_error.is_none();
+    kv_check_txn_status(CheckTxnStatusRequest) -> CheckTxnStatusResponse,
+        accepted if |it| it.region_error.is_none();
+    // A refusal has no locks either, which would mean that the transaction is rolled back.
+    kv_check_secondary_locks(CheckSecondaryLocksRequest) -> CheckSecondaryLocksResponse,
+        accepted if |it| it.region_error.is_none() && it.error.is_none();
+    // A refusal is repeated as a region error.
+    kv_resolve_lock(ResolveLockRequest) -> ResolveLockResponse,
+        accepted if |it| it.region_error.is_none() || it.error.is_some();
+    // A busy leader has deleted one portion.
+    kv_delete_range(DeleteRangeRequest) -> DeleteRangeResponse,
+        accepted if |it| it.region_error.as_ref().is_none_or(|error| error.server_is_busy.is_some());
 }
 
 fn stopping() -> Status {

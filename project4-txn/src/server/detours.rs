@@ -16,15 +16,13 @@ use std::time::Duration;
 
 use proto::kvrpcpb::{
     BatchRollbackRequest, CheckSecondaryLocksRequest, CheckSecondaryLocksResponse,
-    CheckTxnStatusRequest, CheckTxnStatusResponse, Context, DeleteRangeRequest,
-    DeleteRangeResponse, ResolveLockRequest,
+    CheckTxnStatusRequest, CheckTxnStatusResponse, Context, ResolveLockRequest,
 };
 use proto::metapb::Peer;
 use tokio::time::sleep;
-use tonic::Status;
 
-use super::connections::Connection;
-use super::remote_regions::{AllRegions, accept, accept_check, accept_deletion, accept_resolve};
+use super::connections::{Call, Connection};
+use super::remote_regions::AllRegions;
 use crate::api::{Asking, Elsewhere};
 
 /// The wait before the first detour, and between it and the second. Both must fit into the second
@@ -54,17 +52,17 @@ impl Detours {
         Detours { regions, questions: Arc::default() }
     }
 
-    /// Returns the first answer of the `direct` way, and of two calls `through` other stores.
-    async fn first_answer<T, F: Future<Output = Result<T, Status>>>(
+    /// Returns the first answer of the `direct` way, and of two other stores.
+    pub(super) async fn first_answer<Q: Call>(
         &self,
-        direct: impl Future<Output = T>,
-        through: impl Fn(Connection, Option<Context>) -> F,
-    ) -> T {
+        request: &Q,
+        direct: impl Future<Output = Q::Response>,
+    ) -> Q::Response {
         let turn = self.questions.fetch_add(1, Ordering::Relaxed);
         let detour = async |number: u8| {
             sleep(DETOUR_DELAY * number.into()).await;
             if let Some(store) = self.other_store(turn.wrapping_add(number.into())) {
-                match through(store, Some(self.context())).await {
+                match request.send(store, self.context()).await {
                     Ok(answer) => return answer,
                     Err(status) => tracing::debug!(error = status.message(), "a detour failed"),
                 }
@@ -76,17 +74,6 @@ impl Detours {
             answer = detour(1) => answer,
             answer = detour(2) => answer,
         }
-    }
-
-    /// Works like [`AllRegions::delete_range`].
-    pub(super) async fn delete_range(&self, request: &DeleteRangeRequest) -> DeleteRangeResponse {
-        let task_id = request.context.as_ref().map_or(0, |context| context.task_id);
-        let through = |store: Connection, context: Option<Context>| {
-            let context = context.map(|context| Context { task_id, ..context });
-            let request = DeleteRangeRequest { context, ..request.clone() };
-            async { accept_deletion(store.kv_delete_range(request).await?) }
-        };
-        self.first_answer(self.regions.delete_range(request), through).await
     }
 
     fn other_store(&self, turn: usize) -> Option<Connection> {
@@ -111,15 +98,8 @@ impl Elsewhere for Detours {
         let keys = keys.into_iter().map(Into::into).collect();
         let request = CheckSecondaryLocksRequest { context: None, keys, start_version };
         Box::pin(async move {
-            let through = |store: Connection, context| {
-                let request = CheckSecondaryLocksRequest { context, ..request.clone() };
-                async {
-                    let answer = store.kv_check_secondary_locks(request).await?;
-                    accept_check(answer)
-                }
-            };
             let direct = this.regions.check_secondary_locks(&request);
-            Ok(vec![this.first_answer(direct, through).await])
+            Ok(vec![this.first_answer(&request, direct).await])
         })
     }
 
@@ -127,14 +107,7 @@ impl Elsewhere for Detours {
         let this = self.clone();
         let request = BatchRollbackRequest { context: None, start_version, keys: vec![key.into()] };
         Box::pin(async move {
-            let through = |store: Connection, context| {
-                let request = BatchRollbackRequest { context, ..request.clone() };
-                async {
-                    let answer = store.kv_batch_rollback(request).await?;
-                    accept(answer.region_error.as_ref()).map(|()| answer)
-                }
-            };
-            let answer = this.first_answer(this.regions.roll_back(&request), through).await;
+            let answer = this.first_answer(&request, this.regions.roll_back(&request)).await;
             answer.error.map_or(Ok(()), |error| Err(error.into()))
         })
     }
@@ -142,25 +115,14 @@ impl Elsewhere for Detours {
     fn check_txn_status(&self, request: CheckTxnStatusRequest) -> Asking<CheckTxnStatusResponse> {
         let this = self.clone();
         Box::pin(async move {
-            let through = |store: Connection, context| {
-                let request = CheckTxnStatusRequest { context, ..request.clone() };
-                async {
-                    let answer = store.kv_check_txn_status(request).await?;
-                    accept(answer.region_error.as_ref()).map(|()| answer)
-                }
-            };
-            Ok(this.first_answer(this.regions.check_txn_status(&request), through).await)
+            Ok(this.first_answer(&request, this.regions.check_txn_status(&request)).await)
         })
     }
 
     fn resolve_locks(&self, request: ResolveLockRequest) -> Asking<()> {
         let this = self.clone();
         Box::pin(async move {
-            let through = |store: Connection, context| {
-                let request = ResolveLockRequest { context, ..request.clone() };
-                async { accept_resolve(store.kv_resolve_lock(request).await?) }
-            };
-            let answer = this.first_answer(this.regions.resolve_lock(&request), through).await;
+            let answer = this.first_answer(&request, this.regions.resolve_lock(&request)).await;
             answer.error.map_or(Ok(()), |error| Err(error.into()))
         })
     }

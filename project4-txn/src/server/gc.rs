@@ -51,7 +51,7 @@ pub(super) async fn collect<S: Storage>(
             continue;
         }
         let led = leaderships.all().iter().map(|view| (context(view), view.term)).collect();
-        sweeper.sweep(led, safe_point).await;
+        sweeper.sweep(led, concurrency.collectable()).await;
     }
 }
 

@@ -23,46 +23,42 @@ use multiraft::raftstore::server::Pd;
 use standalone::Storage;
 use standalone::pd::{PdService, Topology};
 use standalone::server::Stop;
+use tokio::sync::watch;
 
 use super::last_timestamp::LastTimestamp;
 use super::leaderships::timestamp;
 use super::remote_regions::insist;
+use crate::Concurrency;
 use crate::concurrency::{Oracle, TimestampFuture, horizon_at};
-use crate::{Concurrency, TimeStamp};
 
 /// The interval between two regular requests for the oracle's time.
 const ORACLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The oracle's time, and the moment at which it was known.
-#[derive(Clone, Copy)]
-struct LastAnswer {
-    physical_ms: u64,
-    // A real clock, which runs at the same speed as the oracle's.
-    received_at: Instant,
-}
-
-impl LastAnswer {
-    /// Returns the horizon for an oracle whose time has not jumped since this answer.
-    fn horizon(self) -> TimeStamp {
-        let passed = u64::try_from(self.received_at.elapsed().as_millis()).unwrap_or(u64::MAX);
-        horizon_at(self.physical_ms.saturating_add(passed))
-    }
-}
-
 /// Raises the horizon regularly until the store stops.
 pub(super) async fn follow(concurrency: Concurrency, pd: Pd, mut seen: LastTimestamp, stop: Stop) {
-    let mut beats = stop.beats(ORACLE_POLL_INTERVAL);
-    let mut last = None;
-    while beats.wait().await {
-        seen.report(&pd).await;
-        if let Ok(ts) = timestamp(&pd).await {
-            last = Some(LastAnswer { physical_ms: ts.physical(), received_at: Instant::now() });
-            seen.note(ts).await;
+    // The oracle's last answer, and its arrival on a clock that runs at the same speed.
+    let last = watch::Sender::new(None);
+    let asking = async {
+        let mut beats = stop.clone().beats(ORACLE_POLL_INTERVAL);
+        while beats.wait().await {
+            seen.report(&pd).await;
+            if let Ok(ts) = timestamp(&pd).await {
+                concurrency.raise_horizon(horizon_at(ts.physical()));
+                last.send_replace(Some((ts, Instant::now())));
+                seen.note(ts).await;
+            }
         }
-        if let Some(answer) = last {
-            concurrency.raise_horizon(answer.horizon());
+    };
+    // A silent scheduler must not delay this, because a new leader takes the time from the horizon.
+    let counting = async {
+        let mut beats = stop.clone().beats(ORACLE_POLL_INTERVAL);
+        while beats.wait().await {
+            let Some((ts, received_at)) = *last.borrow() else { continue };
+            let passed = u64::try_from(received_at.elapsed().as_millis()).unwrap_or(u64::MAX);
+            concurrency.raise_horizon(horizon_at(ts.physical().saturating_add(passed)));
         }
-    }
+    };
+    tokio::join!(asking, counting);
 }
 
 /// The oracle of a cluster is its scheduler.

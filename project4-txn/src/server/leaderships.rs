@@ -18,13 +18,11 @@ use proto::pdpb::{GetGcSafePointRequest, TsoRequest};
 use raftkv::observer::{PeerObserver, PeerView};
 use standalone::server::Stop;
 use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tonic::Status;
 
+use super::remote_regions::insist;
 use crate::{Concurrency, TimeStamp};
-
-/// The time between two attempts to get a timestamp.
-pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The time limit for one attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -83,13 +81,7 @@ impl Leaderships {
                 self.new_leadership.notified().await;
                 let fresh = std::mem::take(&mut self.state().terms_awaiting_timestamp);
                 // The timestamp is requested now, after all these leaderships have begun.
-                let ts = loop {
-                    match self.catch_up(&pd).await {
-                        Ok(ts) => break ts,
-                        Err(status) => tracing::debug!(error = status.message(), "cannot sync yet"),
-                    }
-                    sleep(RETRY_INTERVAL).await;
-                };
+                let ts = insist(|| self.catch_up(&pd)).await;
                 for (region, term) in fresh {
                     self.concurrency.sync(region, term, ts);
                 }

@@ -148,7 +148,7 @@ impl Regions {
         loop {
             let portion = async {
                 part.end_key = self.all.regions.end_of_first_part(&part.start_key, &end).await;
-                self.all.delete_range(&part).await
+                self.all.first_answer(&part, self.all.regions.delete_range(&part)).await
             };
             let answer = timeout(PORTION_TIMEOUT, portion).await.map_err(|_| {
                 Error::Refused(format!(

@@ -9,7 +9,6 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use multiraft::raftstore::server::Pd;
 use prost::bytes::Bytes;
-use proto::errorpb;
 use proto::kvrpcpb::{
     BatchRollbackRequest, BatchRollbackResponse, CheckSecondaryLocksRequest,
     CheckSecondaryLocksResponse, CheckTxnStatusRequest, CheckTxnStatusResponse, Context,
@@ -22,7 +21,7 @@ use standalone::server::MAX_REQUEST_LEN;
 use tokio::time::sleep;
 use tonic::Status;
 
-use super::connections::Connections;
+use super::connections::{Call, Connections};
 use crate::mvcc::key::{decode, encode};
 use crate::workarounds::call_again;
 
@@ -43,7 +42,7 @@ pub(super) struct AllRegions {
 /// The leader of a region, and the context for requests to it.
 struct Leader {
     store_id: u64,
-    context: Option<Context>,
+    context: Context,
     region: Region,
 }
 
@@ -73,14 +72,18 @@ impl AllRegions {
         let (Some(region), Some(peer)) = (found.region, found.leader) else {
             return Err(Status::unavailable("the scheduler knows no leader for the region: retry"));
         };
-        let context = Some(Context {
+        let context = Context {
             region_id: region.id,
             region_epoch: region.region_epoch,
             peer: Some(peer),
             cluster_id: self.pd.cluster(),
             ..Default::default()
-        });
+        };
         Ok(Leader { store_id: peer.store_id, context, region })
+    }
+
+    async fn send<Q: Call>(&self, leader: Leader, request: &Q) -> Result<Q::Response, Status> {
+        request.send(self.connections.to(leader.store_id)?, leader.context).await
     }
 
     /// Checks keys in any regions, and answers as if they were in one: with a lock for each key, or
@@ -145,22 +148,14 @@ impl AllRegions {
         };
         let count = leader.count_own(keys).min(MAX_KEYS_PER_CALL);
         let keys = keys[..count].to_vec();
-        let request = CheckSecondaryLocksRequest { context: leader.context, keys, start_version };
-        let store = self.connections.to(leader.store_id)?;
-        Ok((count, accept_check(store.kv_check_secondary_locks(request).await?)?))
+        let request = CheckSecondaryLocksRequest { context: None, keys, start_version };
+        Ok((count, self.send(leader, &request).await?))
     }
 
     /// Rolls back the one key of a request.
     pub(super) async fn roll_back(&self, request: &BatchRollbackRequest) -> BatchRollbackResponse {
         let key = request.keys.first().cloned().unwrap_or_default();
-        insist(|| async {
-            let Leader { store_id, context, .. } = self.leader(&key).await?;
-            let request = BatchRollbackRequest { context, ..request.clone() };
-            let store = self.connections.to(store_id)?;
-            let answer = store.kv_batch_rollback(request).await?;
-            accept(answer.region_error.as_ref()).map(|()| answer)
-        })
-        .await
+        insist(|| async { self.send(self.leader(&key).await?, request).await }).await
     }
 
     /// Asks at the primary of a request.
@@ -168,14 +163,8 @@ impl AllRegions {
         &self,
         request: &CheckTxnStatusRequest,
     ) -> CheckTxnStatusResponse {
-        insist(|| async {
-            let Leader { store_id, context, .. } = self.leader(&request.primary_key).await?;
-            let request = CheckTxnStatusRequest { context, ..request.clone() };
-            let store = self.connections.to(store_id)?;
-            let answer = store.kv_check_txn_status(request).await?;
-            accept(answer.region_error.as_ref()).map(|()| answer)
-        })
-        .await
+        insist(|| async { self.send(self.leader(&request.primary_key).await?, request).await })
+            .await
     }
 
     /// Resolves the locks on keys in any regions, and answers as if they were in one.
@@ -201,9 +190,7 @@ impl AllRegions {
         let leader = self.leader(&keys[0]).await?;
         let count = leader.count_own(keys).min(MAX_KEYS_PER_CALL);
         let keys = keys[..count].to_vec();
-        let request = ResolveLockRequest { context: leader.context, keys, ..request.clone() };
-        let store = self.connections.to(leader.store_id)?;
-        Ok((count, accept_resolve(store.kv_resolve_lock(request).await?)?))
+        Ok((count, self.send(leader, &ResolveLockRequest { keys, ..request.clone() }).await?))
     }
 
     /// Returns the end of the part of `[start, end)` that is in the region of `start`.
@@ -214,7 +201,6 @@ impl AllRegions {
     /// Deletes the next portion of a range in one region. The only region error in the answer is
     /// [`call_again`].
     pub(super) async fn delete_range(&self, request: &DeleteRangeRequest) -> DeleteRangeResponse {
-        let task_id = request.context.as_ref().map_or(0, |context| context.task_id);
         insist(|| async {
             let leader = self.leader(&request.start_key).await?;
             // After a split, the caller must divide its range again.
@@ -224,39 +210,10 @@ impl AllRegions {
                     ..Default::default()
                 });
             }
-            let context = leader.context.map(|context| Context { task_id, ..context });
-            let request = DeleteRangeRequest { context, ..request.clone() };
-            accept_deletion(self.connections.to(leader.store_id)?.kv_delete_range(request).await?)
+            self.send(leader, request).await
         })
         .await
     }
-}
-
-/// Converts a region error to a status, so that the call is retried.
-pub(super) fn accept(error: Option<&errorpb::Error>) -> Result<(), Status> {
-    error.map_or(Ok(()), |error| Err(Status::unavailable(error.message.clone())))
-}
-
-/// Works like [`accept`] for a check of secondaries. Its refusal has no locks either, which would mean
-/// that the transaction is rolled back.
-pub(super) fn accept_check(
-    answer: CheckSecondaryLocksResponse,
-) -> Result<CheckSecondaryLocksResponse, Status> {
-    accept(answer.region_error.as_ref())?;
-    match answer.error {
-        Some(error) => Err(Status::unavailable(error.abort)),
-        None => Ok(answer),
-    }
-}
-
-/// Works like [`accept`] for a ResolveLock, whose refusal is also repeated as a region error.
-pub(super) fn accept_resolve(answer: ResolveLockResponse) -> Result<ResolveLockResponse, Status> {
-    accept(answer.region_error.as_ref().filter(|_| answer.error.is_none())).map(|()| answer)
-}
-
-/// Works like [`accept`] for a deletion, but accepts [`call_again`].
-pub(super) fn accept_deletion(answer: DeleteRangeResponse) -> Result<DeleteRangeResponse, Status> {
-    accept(answer.region_error.as_ref().filter(|it| it.server_is_busy.is_none())).map(|()| answer)
 }
 
 /// Repeats a call until it succeeds. To stop, drop the future.

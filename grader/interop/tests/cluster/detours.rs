@@ -1,4 +1,5 @@
-//! A store decides a lock although it cannot reach the primary's store, the scheduler, or itself.
+//! A store decides a lock, completes a commit or deletes a range, although it cannot reach another
+//! store, the scheduler, or itself.
 
 use axum::Router;
 use interop::cluster::Cluster;
@@ -7,11 +8,12 @@ use interop::wait::until;
 use multiraft::raftstore::keys::encode;
 use multiraft::raftstore::server::{Links, Settings, StoreServer};
 use proto::kvrpcpb::{
-    BatchRollbackRequest, CheckTxnStatusRequest, Mutation, PrewriteRequest, ResolveLockRequest,
-    ScanLockRequest, UnsafeDestroyRangeRequest,
+    BatchRollbackRequest, CheckTxnStatusRequest, CommitRequest, DeleteRangeRequest, GetRequest,
+    Mutation, PrewriteRequest, ResolveLockRequest, ScanLockRequest, UnsafeDestroyRangeRequest,
 };
 use proto::tikvpb::tikv_client::TikvClient;
 use tempfile::TempDir;
+use tonic::Request;
 use txn::server::start_store;
 
 use super::relay::{Fault, Relay};
@@ -158,6 +160,73 @@ async fn locks_are_decided_while_the_link_between_their_stores_is_cut() {
     decide_locks(&scene.primary, &scene.secondary).await;
 }
 
+/// Cuts the link, and commits only the primary of a transaction. Returns its prewrite.
+async fn commit_across_a_cut(scene: &Scene) -> PrewriteRequest {
+    scene.links.cut(store_of(&scene.primary), store_of(&scene.secondary));
+    let prewrite = |key: &'static str| PrewriteRequest {
+        mutations: vec![Mutation { key: key.into(), value: "v".into(), ..Default::default() }],
+        primary_lock: PRIMARY.into(),
+        secondaries: vec![SECONDARY.into()],
+        start_version: 10,
+        ..Default::default()
+    };
+    assert_eq!(ask!(scene.primary, kv_prewrite, prewrite(PRIMARY)).errors, []);
+    assert_eq!(ask!(scene.secondary, kv_prewrite, prewrite(SECONDARY)).errors, []);
+    let keys = vec![PRIMARY.into()];
+    let commit = CommitRequest { context: None, keys, start_version: 10, commit_version: 11 };
+    assert_eq!(ask!(scene.primary, kv_commit, commit).error, None);
+    prewrite(PRIMARY)
+}
+
+async fn has_value(leader: &Leader, key: &'static str) -> bool {
+    let answer = ask!(
+        leader,
+        kv_get,
+        GetRequest { key: key.into(), version: u64::MAX, ..Default::default() }
+    );
+    assert_eq!(answer.error, None);
+    !answer.not_found
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_commit_works_while_the_link_between_its_stores_is_cut() {
+    let scene = Scene::start().await;
+    let prewrite = commit_across_a_cut(&scene).await;
+    assert_eq!(ask!(scene.primary, kv_prewrite, prewrite).errors, []);
+    assert!(has_value(&scene.secondary, SECONDARY).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ranges_are_deleted_while_the_link_between_their_stores_is_cut() {
+    let scene = Scene::start().await;
+    let prewrite = commit_across_a_cut(&scene).await;
+    let delete =
+        DeleteRangeRequest { start_key: "a".into(), end_key: "b".into(), ..Default::default() };
+    assert_eq!(ask!(scene.primary, kv_delete_range, delete).error, "");
+    assert!(!has_value(&scene.primary, PRIMARY).await);
+    // The primary still knows the outcome.
+    assert_eq!(ask!(scene.primary, kv_prewrite, prewrite).errors, []);
+    assert!(has_value(&scene.secondary, SECONDARY).await);
+
+    let everything = UnsafeDestroyRangeRequest::default();
+    assert_eq!(ask!(scene.primary, unsafe_destroy_range, everything).error, "");
+    assert!(!has_value(&scene.secondary, SECONDARY).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deletion_that_outlasts_its_time_limit_says_to_call_again() {
+    let mut scene = Scene::start().await;
+    scene.stores.remove(1).0.kill().await;
+    // On a busy machine, the client's own timer may be first.
+    until("the store's answer", async || {
+        let mut request = Request::new(UnsafeDestroyRangeRequest::default());
+        request.set_timeout(std::time::Duration::from_secs(2));
+        let status = scene.primary.0.unsafe_destroy_range(request).await.err()?;
+        status.message().contains("call again").then_some(())
+    })
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn locks_are_decided_while_their_stores_cannot_reach_the_scheduler() {
     let scene = Scene::start().await;
@@ -181,8 +250,9 @@ async fn a_store_does_not_dial_its_own_address() {
     let leader = (TikvClient::new(endpoint(cluster.address(0)).connect_lazy()), context);
     decide_locks(&leader, &leader).await;
 
+    assert!(has_value(&leader, PRIMARY).await);
     let (start_key, end_key) = ("a".into(), "zz".into());
     let destroy = UnsafeDestroyRangeRequest { context: None, start_key, end_key };
     assert_eq!(ask!(leader, unsafe_destroy_range, destroy).error, "");
-    assert!(!has_locks(&leader).await);
+    assert!(!has_value(&leader, PRIMARY).await);
 }

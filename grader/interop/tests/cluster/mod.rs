@@ -3,6 +3,7 @@
 pub(crate) mod addresses;
 pub(crate) mod budgets;
 pub(crate) mod clock_jumps;
+pub(crate) mod collected_conflicts;
 pub(crate) mod copies;
 pub(crate) mod costs;
 pub(crate) mod data_dirs;

@@ -67,6 +67,7 @@ var scenes = []scene{
 	{"an RC read ignores locks", readCommitted},
 	{"an RCCheckTS read refuses to miss a newer commit", readCheckingTimestamp},
 	{"reads return commit timestamps", commitTimestamps},
+	{"a canceled deletion spares a later commit", canceledDeletion},
 	{"PD splits regions", splitThroughPD},
 	{"a pipelined transaction is refused by name", pipelined},
 }

@@ -6,7 +6,9 @@ mod seeded;
 use interop::cluster::Cluster;
 use interop::process::Signal;
 use interop::wait::until;
-use proto::kvrpcpb::{Context, DiskFullOpt, Mutation, PessimisticLockRequest, RawPutRequest};
+use proto::kvrpcpb::{
+    Context, DeleteRangeRequest, DiskFullOpt, Mutation, PessimisticLockRequest, RawPutRequest,
+};
 use tempfile::NamedTempFile;
 
 use disks::{MIB, RESERVE, SmallDisks, call, keys, prewrite, written};
@@ -58,6 +60,22 @@ async fn deletes_end_at_the_floor_and_locks_can_still_be_resolved() {
     disks.commit(&few[2..3], committed).await;
     assert_eq!(disks.ctl("txn get k000000").trim(), "old");
     assert!(disks.ctl("gc --life-time 0").contains("regions collected"));
+    disks.assert_running();
+}
+
+#[tokio::test]
+async fn a_deletion_frees_long_values_at_the_floor_without_a_collection() {
+    let Some(mut disks) = SmallDisks::start(1, &["--log-mib", "1"]).await else { return };
+    let value = vec![7; 60_000];
+    for batch in keys(0..960, 0).chunks(16) {
+        disks.txn(batch, Some(&value)).await.unwrap();
+    }
+    disks.leave(0, RESERVE / 2 - 8);
+    disks.logs(0, "no new values or transactions").await;
+    let (start_key, end_key) = ("k".into(), "l".into());
+    let delete = DeleteRangeRequest { start_key, end_key, ..Default::default() };
+    assert_eq!(call!(disks, kv_delete_range, delete).error, "");
+    until("a put", async || disks.txn(&keys(0..1, 0), Some(&value)).await.ok()).await;
     disks.assert_running();
 }
 

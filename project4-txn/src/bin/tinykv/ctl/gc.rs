@@ -14,8 +14,9 @@ use crate::gc::{PATH, round};
 use crate::http;
 use crate::show::say;
 
-/// The longest wait for a store to learn the safe point, and the pause between two attempts.
-const SAFE_POINT_WAIT_TIMEOUT: Duration = Duration::from_secs(15);
+/// The longest wait until a store collects up to the safe point, which must be ten seconds old. And the
+/// pause between two attempts.
+const SAFE_POINT_WAIT_TIMEOUT: Duration = Duration::from_secs(25);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Session {
