@@ -197,6 +197,8 @@ async fn clients_read_that_there_are_no_transactions() {
 async fn clients_read_the_refusal_of_a_full_store() {
     let Some(disks) = SmallDisks::start(1, &[]).await else { return };
     let (store, valid) = leader(&Pd::connect(&disks.cluster.pd()[0]).await).await;
+    // The deletion of an empty range would write nothing.
+    disks.txn(&[b"ab".to_vec()], Some(b"v")).await.unwrap();
     disks.leave(0, 1);
     disks.logs(0, "takes no writes").await;
     let writes = [RAW_WRITES, LOCKS, ROLLBACKS, "KvDeleteRange UnsafeDestroyRange SplitRegion"];
