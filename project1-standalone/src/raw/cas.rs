@@ -5,8 +5,8 @@
 //! excludes a change of leader (see [`storage`](crate::storage)).
 //!
 //! A client that lost the answer sends the request again. The second request then finds the value
-//! of its own first attempt, and reports "not swapped" although the swap happened. The caller can
-//! detect this: the answer's `previous_value` equals the new value.
+//! of its own first attempt, and reports "not swapped" although the swap happened. If the client
+//! marks its repetitions, the server reports an unknown outcome instead (`server/service.rs`).
 
 use proto::kvrpcpb::{RawCasRequest, RawCasResponse};
 

@@ -177,6 +177,10 @@ fn is_in_tail(key: &[u8]) -> bool {
     key >= &TAIL_START[..] && key.len() <= MAX_KEY_LEN
 }
 
+/// The error of a repeated compare-and-swap whose comparison fails.
+const UNKNOWN_SWAP: &str = "the outcome of this swap is unknown: the key has another value now, but \
+    an earlier attempt of this call may have swapped. Read the key";
+
 /// Returns the refusal of a pipelined transaction. The Go client reports an `abort` at once.
 fn no_pipelining() -> KeyError {
     let abort = "pipelined transactions are not served here: begin an ordinary transaction".into();
@@ -373,7 +377,13 @@ impl<S: Storage> Tikv for TikvService<S> {
     ) -> Answer<RawCasResponse> {
         let span = Span::of([&request.get_ref().key[..]]);
         self.write(request, Kind::Dependent, span, |raw, r| async move {
-            raw.raw_compare_and_swap(r).await
+            let is_repeated = r.context.as_ref().is_some_and(|context| context.is_retry_request);
+            let mut response = raw.raw_compare_and_swap(r).await?;
+            // The first attempt may have swapped, whatever value the key has by now.
+            if is_repeated && !response.succeed {
+                response.error = UNKNOWN_SWAP.into();
+            }
+            Ok(response)
         })
         .await
     }

@@ -177,6 +177,26 @@ impl Storage for Broken {
 }
 
 #[tokio::test]
+async fn a_repeated_swap_does_not_deny_its_own_write() {
+    let raw = RawApi::new(Arc::new(MemStorage::new()), Latches::new(), Arc::new(SystemClock));
+    let service = TikvService::new(raw);
+    let swap = async |is_retry_request| {
+        let request = RawCasRequest {
+            context: Some(Context { is_retry_request, ..Default::default() }),
+            key: "key".into(),
+            previous_not_exist: true,
+            ..Default::default()
+        };
+        let answer =
+            service.raw_compare_and_swap(Request::new(request)).await.unwrap().into_inner();
+        (answer.succeed, answer.error.contains("unknown"))
+    };
+    assert_eq!(swap(true).await, (true, false), "the first attempt was lost");
+    assert_eq!(swap(true).await, (false, true), "the answer was lost");
+    assert_eq!(swap(false).await, (false, false), "another client has lost the race");
+}
+
+#[tokio::test]
 async fn local_damage_is_a_status() {
     let corrupt = Error::Corrupt { file: "kv.redb".into(), what: "a checksum".into() };
     let failed = Error::Io { doing: "commit a batch", what: "no space left".into() };
