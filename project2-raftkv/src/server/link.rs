@@ -1,8 +1,12 @@
-//! The link to one other store: two connections, each with a bounded queue in front.
+//! The link to one other store: two connections, with bounded queues in front.
 //!
 //! One connection is for entries, which may be megabytes long. The other one is for the messages
 //! that keep or elect a leader. If they waited behind the entries, the members would hear no
 //! heartbeat for too long, and would elect another leader.
+//!
+//! The responses to appends use that connection, too, or a quiet region's writes would wait for the
+//! entries of all busy ones (R22). They have a queue and a stream of their own, because thousands of busy
+//! regions would fill the queue of the heartbeats.
 //!
 //! The same holds for pings. Only the leaders' connection can tell a dead store from a slow link
 //! within seconds. So the two are opened together, and when one breaks, both are closed. The
@@ -60,7 +64,8 @@ pub(super) fn is_for_leadership(message: &RaftMessage) -> bool {
 /// The sending ends of a link's queues.
 pub(super) struct Link {
     leadership: Sender<RaftMessage>,
-    /// Entries, their acknowledgements, and everything else.
+    acknowledgements: Sender<RaftMessage>,
+    /// Entries, and everything else.
     entries: Sender<RaftMessage>,
     appends: WaitingAppends,
     outage: Arc<Mutex<Outage>>,
@@ -71,6 +76,7 @@ pub(super) struct Courier<N: Neighbours> {
     shared: Arc<SharedTransport<N>>,
     store: u64,
     leadership: Frames,
+    acknowledgements: Frames,
     entries: Frames,
     outage: Arc<Mutex<Outage>>,
     /// The pause before the next attempt to connect.
@@ -88,22 +94,31 @@ impl Link {
         store: u64,
     ) -> (Link, Courier<N>) {
         let (leadership, waiting_for_leadership) = channel(MAX_QUEUED_MESSAGES);
+        let (acknowledgements, waiting_acknowledgements) = channel(MAX_QUEUED_MESSAGES);
         let (entries, waiting_entries) = channel(MAX_QUEUED_MESSAGES);
         let courier = Courier {
             shared,
             store,
             leadership: Frames::new(waiting_for_leadership),
+            acknowledgements: Frames::new(waiting_acknowledgements),
             entries: Frames::new(waiting_entries),
             outage: Arc::default(),
             pause: BACK_OFF.0,
         };
         let appends = courier.entries.appends.clone();
-        (Link { leadership, entries, appends, outage: courier.outage.clone() }, courier)
+        (
+            Link { leadership, acknowledgements, entries, appends, outage: courier.outage.clone() },
+            courier,
+        )
     }
 
     /// Adds a message to its queue, unless that is full or holds a copy of it.
     pub(super) fn send(&self, message: RaftMessage) {
-        let queue = if is_for_leadership(&message) { &self.leadership } else { &self.entries };
+        let queue = match message.message.as_ref().map(Message::msg_type) {
+            _ if is_for_leadership(&message) => &self.leadership,
+            Some(MessageType::MsgAppendResponse) => &self.acknowledgements,
+            _ => &self.entries,
+        };
         if let Ok(place) = queue.try_reserve()
             && self.appends.add(&message)
         {
@@ -145,7 +160,7 @@ impl<N: Neighbours> Courier<N> {
             self.shared.inputs.put(Input::Unreachable(store)).await;
             sleep(self.pause).await;
             self.pause = (self.pause * 2).min(BACK_OFF.1);
-            if self.leadership.clear() + self.entries.clear() > 0 {
+            if self.leadership.clear() + self.acknowledgements.clear() + self.entries.clear() > 0 {
                 lock(&self.outage).lose_messages(Instant::now());
             }
             if self.entries.is_closed() || status.code() == Code::NotFound {
@@ -166,7 +181,8 @@ impl<N: Neighbours> Courier<N> {
         lock(&self.outage).connect();
         shared.tell(shared.neighbours.admitted(store)).await;
         tokio::select! {
-            end = send_frames(shared, store, for_leadership, &mut self.leadership) => end,
+            end = send_frames(shared, store, for_leadership.clone(), &mut self.leadership) => end,
+            end = send_frames(shared, store, for_leadership, &mut self.acknowledgements) => end,
             end = send_frames(shared, store, for_entries, &mut self.entries) => end,
         }
     }

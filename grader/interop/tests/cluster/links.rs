@@ -57,6 +57,27 @@ async fn an_entry_that_takes_long_is_reported_and_arrives() {
     assert_eq!(said.matches("a copy has lacked an entry").count(), 1, "{said}");
 }
 
+/// The first store's entries for the third one stall, and the third one's region needs the first.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_acknowledgement_does_not_wait_behind_the_entries_of_another_region() {
+    let (mut cluster, _relay) = with_a_relay(2, Fault::Stall(Duration::from_secs(600))).await;
+    wait_for_health(&cluster, Some(0), "healthy").await;
+    assert_eq!(run(&cluster, &["split", "m"]).0, Some(0));
+    wait_for_health(&cluster, Some(0), "regions 3").await;
+    let pd = Pd::connect(&cluster.pd()[0]).await;
+    until("a new leader", async || {
+        let found = pd.region(b"z").await?;
+        let (region, store) = (found.region?.id.to_string(), id_of(&cluster, 2));
+        let order = ["transfer-leader", &region, store];
+        block_in_place(|| ctl(&cluster.pd()[0], cluster.scheduler_pages(), &order));
+        (found.leader?.store_id.to_string() == store).then_some(())
+    })
+    .await;
+    assert_eq!(run(&cluster, &["put", "a", str::from_utf8(MARKER).unwrap()]).0, Some(0));
+    cluster.kill(1);
+    assert_eq!(run(&cluster, &["put", "z", "v"]).0, Some(0));
+}
+
 /// The address of the third store leads to the second one, which answers `ctl` in its place.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_store_that_only_the_other_stores_cannot_reach_is_reported() {

@@ -56,7 +56,13 @@ impl Model {
         let (entries, waiting) = channel(MAX_QUEUED_MESSAGES);
         let waiting = Frames::new(waiting);
         let appends = waiting.appends.clone();
-        let link = Link { leadership: entries.clone(), entries, appends, outage: Arc::default() };
+        let link = Link {
+            leadership: entries.clone(),
+            acknowledgements: entries.clone(),
+            entries,
+            appends,
+            outage: Arc::default(),
+        };
         let mut model = Model {
             nodes,
             held,
@@ -222,4 +228,25 @@ fn the_entries_for_a_slow_follower_wait_in_the_log_and_cross_the_link_once() {
         model.tick();
     }
     assert_eq!(model.delivered_bytes(), written_bytes);
+}
+
+#[test]
+fn the_acknowledgements_of_many_regions_displace_neither_heartbeats_nor_entries() {
+    const REGIONS: usize = 5_000;
+    let [leadership, acknowledgements, entries] = [(); 3].map(|()| channel(MAX_QUEUED_MESSAGES));
+    let link = Link {
+        leadership: leadership.0,
+        acknowledgements: acknowledgements.0,
+        entries: entries.0,
+        appends: WaitingAppends::default(),
+        outage: Arc::default(),
+    };
+    let send = |kind: MessageType| {
+        let message = Some(Message { msg_type: kind.into(), ..Default::default() });
+        link.send(RaftMessage { message, ..Default::default() });
+    };
+    (0..REGIONS).for_each(|_| send(MessageType::MsgAppendResponse));
+    send(MessageType::MsgHeartbeat);
+    send(MessageType::MsgAppend);
+    assert_eq!([leadership.1.len(), entries.1.len()], [1, 1]);
 }
