@@ -188,7 +188,6 @@ def only_the_dead_copy_of_a_region_can_be_removed(cluster):
     write(cluster, "kept")
     dead, running, _ = cluster.stores
     dead.kill()
-    time.sleep(int(re.search(r"Wait (\d+) seconds after any store", MANUAL)[1]))
     region = str(min(cluster.region_ids()))
     refused = cluster.run(*cluster.ctl_args(), "remove-peer", region, running.id)
     expect(refused.returncode == 1, f"a needed copy was removed: {refused.stdout}")

@@ -293,6 +293,11 @@ impl Cluster {
         self.stores[store].said()
     }
 
+    /// Works like [`Cluster::said`], for the scheduler.
+    pub fn scheduler_said(&self) -> String {
+        self.scheduler.said()
+    }
+
     /// Returns the scheduler's current status, or `None` while it does not answer.
     pub fn status(&self) -> Option<Status> {
         Status::read(self.scheduler.field("status-addr")?)

@@ -9,7 +9,7 @@ use tokio::task::{JoinSet, spawn_blocking};
 
 use super::holes::HOLES;
 use super::net::Listener;
-use super::workarounds::with_stand_in;
+use super::workarounds::{Probes, with_stand_in};
 use super::{DataDir, GroupCommit, Layout, Stop, SystemClock, TikvService, damage_of};
 use crate::clock::Clock as _;
 use crate::engine::{Engine, ExpiryCheck, Options};
@@ -111,7 +111,8 @@ impl Standalone {
         serving.spawn(
             store.serve(TikvService::new(raw).with_stop(stop.clone()).into_service(), stop.clone()),
         );
-        serving.spawn(pd.serve(with_stand_in(scheduler, &addr.to_string()), stop.clone()));
+        let scheduler = with_stand_in(scheduler, &addr.to_string(), Probes::default());
+        serving.spawn(pd.serve(scheduler, stop.clone()));
         serving.spawn(remove_expired(engine.clone(), stop.clone()));
         let place = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
         tracing::info!(%addr, %pd_addr, data = place, "serving");

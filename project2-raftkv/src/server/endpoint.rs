@@ -35,13 +35,13 @@ const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// # Errors
 /// The address is invalid, or the certificates cannot be used.
 pub fn endpoint(address: &str, security: &Security) -> Result<Endpoint, Error> {
-    let endpoint = Endpoint::from_shared(security.url(address))?
+    let endpoint = Endpoint::from_shared(security.url(security.way_to(address)))?
         .user_agent(OWN_AGENT)?
         .tcp_nodelay(true)
         .connect_timeout(CONNECT_TIMEOUT)
         .http2_keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT);
-    protect(endpoint, security)
+    protect(endpoint, address, security)
 }
 
 /// Lets the pings of an endpoint wait behind large messages. The caller needs another way to notice
@@ -51,10 +51,13 @@ pub fn for_bulk_data(endpoint: Endpoint) -> Endpoint {
 }
 
 #[cfg(feature = "tls")]
-fn protect(endpoint: Endpoint, security: &Security) -> Result<Endpoint, Error> {
+fn protect(endpoint: Endpoint, address: &str, security: &Security) -> Result<Endpoint, Error> {
     use tonic::transport::{Certificate, ClientTlsConfig, Identity};
     let Some([ca, cert, key]) = security.files() else { return Ok(endpoint) };
+    // The certificate names the advertised host, whichever way leads there.
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let config = ClientTlsConfig::new()
+        .domain_name(host.trim_matches(['[', ']']))
         .ca_certificate(Certificate::from_pem(ca))
         .identity(Identity::from_pem(cert, key))
         .timeout(PING_TIMEOUT);
@@ -63,6 +66,6 @@ fn protect(endpoint: Endpoint, security: &Security) -> Result<Endpoint, Error> {
 
 #[cfg(not(feature = "tls"))]
 #[expect(clippy::unnecessary_wraps)] // as with the feature
-fn protect(endpoint: Endpoint, _: &Security) -> Result<Endpoint, Error> {
+fn protect(endpoint: Endpoint, _: &str, _: &Security) -> Result<Endpoint, Error> {
     Ok(endpoint)
 }

@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use standalone::clock::{Clock as _, UnixSeconds};
 use standalone::server::SystemClock;
+use standalone::server::workarounds::Probes;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
@@ -49,6 +50,7 @@ pub(super) struct Members {
     pub(super) own_store_id: u64,
     pub(super) own_disk_id: u64,
     pub(super) inputs: Inputs<Word>,
+    pub(super) probes: Probes,
     /// The time that both our clock and a member's had reached when that member connected last, and
     /// the moment of that connection.
     pub(super) last_member_clock: Arc<Mutex<Option<(UnixSeconds, Instant)>>>,
@@ -92,6 +94,12 @@ impl Neighbours for Members {
                  disk must not vote again under the same id. The group continues without this store"
             ))),
             None => Err(Status::unavailable("the store is going down")),
+        }
+    }
+
+    fn heard(&self, store: u64) {
+        if let Some(address) = self.addresses.get(&store) {
+            self.probes.heard(address);
         }
     }
 
@@ -267,6 +275,7 @@ async fn a_member_that_connects_with_a_fast_clock_confirms_no_future_time() {
         own_disk_id: 1,
         inputs: inputs.clone(),
         last_member_clock: Arc::default(),
+        probes: Probes::default(),
     };
     let (ours, start) = (members(1), SystemClock.now());
     let mut metadata = MetadataMap::new();

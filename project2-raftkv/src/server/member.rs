@@ -9,7 +9,7 @@ use standalone::latches::Latches;
 use standalone::pd::for_pd;
 use standalone::raw::RawApi;
 use standalone::server::net::{GRACE, Listener};
-use standalone::server::workarounds::{Remote, with_checked_hints, with_stand_in};
+use standalone::server::workarounds::{Probes, Remote, with_checked_hints, with_stand_in};
 use standalone::server::{DataDir, Layout, ServiceRouter, Stop, SystemClock, TikvService, task};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -119,11 +119,13 @@ impl Member {
         let (inputs, incoming) = Inputs::new();
         let (done, dones) = mpsc::unbounded_channel();
         let addresses = Arc::new(config.peers.clone());
+        let probes = Probes::default();
         let neighbours = Members {
             addresses: addresses.clone(),
             own_store_id: config.id,
             own_disk_id: store.disk(),
             inputs: inputs.clone(),
+            probes: probes.clone(),
             last_member_clock: Arc::default(),
         };
         let others: BTreeSet<u64> =
@@ -156,10 +158,11 @@ impl Member {
         let storage = RaftStorage::new(inputs.clone()).in_cluster(topology.cluster_id);
         let storage = Arc::new(storage.on_store(config.id));
         let remote = Remote::new(topology.clone());
-        let pd = with_stand_in(MemberPd::new(topology, inputs.clone(), stop.clone()), own);
+        let pd = MemberPd::new(topology, inputs.clone(), stop.clone());
+        let pd = with_stand_in(pd, own, probes.clone());
         let raw = RawApi::new(storage, Latches::new(), Arc::new(SystemClock));
         let raw = TikvService::new(raw).with_stop(stop.clone()).with_remote(remote.clone());
-        let raw = with_checked_hints(raw.into_service(), remote);
+        let raw = with_checked_hints(raw.into_service(), remote, probes);
         let stores = StoreService::new(neighbours, inputs.clone(), stop.clone()).into_server();
         let clients = ServiceRouter { takes: for_pd, first: pd.clone(), second: raw };
         let all = ServiceRouter { takes: between_stores, first: stores, second: clients };

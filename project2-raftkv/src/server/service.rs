@@ -5,6 +5,7 @@
 //! mistake.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use proto::raft_serverpb::{Done, RaftMessage, SnapshotChunk};
 use proto::tikvpb::BatchRaftMessage;
@@ -21,6 +22,9 @@ use super::transport::Neighbours;
 /// The maximum number of snapshot parts that wait for the loop, from all stores together. They are
 /// large, so they have a lower limit than other inputs.
 const MAX_QUEUED_SNAPSHOT_PARTS: usize = 64;
+
+/// The shortest time between two calls of [`Neighbours::heard`] for one stream.
+const HEARD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The service with the three calls of `tikvpb.Tikv` between stores. All other calls are for
 /// clients.
@@ -114,7 +118,12 @@ impl<N: Neighbours> Tikv for StoreService<N> {
     ) -> Result<Response<Done>, Status> {
         let from = self.neighbours.admit(request.metadata()).await?;
         let mut stream = request.into_inner();
+        let mut heard_at: Option<Instant> = None;
         while let Some(batch) = self.next(&mut stream).await? {
+            if heard_at.is_none_or(|at| at.elapsed() >= HEARD_INTERVAL) {
+                heard_at = Some(Instant::now());
+                self.neighbours.heard(from);
+            }
             for message in batch.msgs {
                 self.hand_on(from, message).await;
             }

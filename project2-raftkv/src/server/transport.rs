@@ -69,6 +69,9 @@ pub trait Neighbours: Send + Sync + 'static {
     /// The status for the other store. `FailedPrecondition` means that it will never be accepted.
     fn admit(&self, metadata: &MetadataMap) -> impl Future<Output = Result<u64, Status>> + Send;
 
+    /// Called about once a second while messages of another store arrive.
+    fn heard(&self, _store: u64) {}
+
     /// Called when another store has accepted us. Returns an input for the loop, if needed.
     fn admitted(&self, _store: u64) -> Option<Self::Word> {
         None

@@ -9,8 +9,8 @@ use multiraft::raftstore::server::{Clients, Flags, Handles, Served, Settings, St
 use raftkv::server::{Allocator, block_on};
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
+use standalone::server::TikvService;
 use standalone::server::workarounds::Remote;
-use standalone::server::{SystemClock, TikvService};
 
 /// Runs one store of a cluster.
 ///
@@ -40,7 +40,7 @@ fn run(Args { flags }: Args) -> Result<(), AnyError> {
 
 /// Serves project 1's raw API from the replicated storage.
 fn raw_calls(handles: Handles) -> Served<impl Clients> {
-    let api = RawApi::new(handles.storage, Latches::new(), Arc::new(SystemClock));
+    let api = RawApi::new(handles.storage, Latches::new(), Arc::new(handles.clock));
     let service = TikvService::new(api).with_remote(Remote::new(handles.pd));
     let clients = service.with_stop(handles.stop).into_service();
     Served { clients, pages: axum::Router::new() }

@@ -9,7 +9,7 @@ use multiraft::raftstore::server::{Clients, Handles, Links, Served, Settings, St
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
 use standalone::server::workarounds::Remote;
-use standalone::server::{SystemClock, TikvService, task};
+use standalone::server::{TikvService, task};
 
 use super::connections::Connections;
 use super::detours::Detours;
@@ -49,13 +49,13 @@ fn serve(
     leaderships: Leaderships,
     pages: impl FnOnce(Watch) -> Router,
 ) -> Served<impl Clients> {
-    let Handles { storage: replicated, inputs, pd, stop, store, stores, registry } = handles;
+    let Handles { storage: replicated, inputs, pd, stop, store, stores, registry, clock } = handles;
     // With a scheduler, only its safe point counts, even before the store knows it.
     concurrency.learn_safe_point(TimeStamp::ZERO).expect("zero has passed");
     let tracker = Tracker::default();
     let storage = tracker.track(replicated.clone());
     let latches = Latches::new();
-    let raw = RawApi::new(storage.clone(), latches.clone(), Arc::new(SystemClock));
+    let raw = RawApi::new(storage.clone(), latches.clone(), Arc::new(clock));
     let connections = Connections::new(store, stores, pd.clone(), links);
     let all = Detours::new(AllRegions { pd: pd.clone(), connections: connections.clone() });
     let txn = TxnApi::new(storage, latches.clone(), concurrency.clone(), Arc::new(TokioTimer))

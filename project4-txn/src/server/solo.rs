@@ -13,7 +13,7 @@ use standalone::latches::Latches;
 use standalone::pd::{Cluster, Entry, Ledger, PdService, SoloRegions};
 use standalone::raw::RawApi;
 use standalone::server::net::Listener;
-use standalone::server::workarounds::with_stand_in;
+use standalone::server::workarounds::{Probes, with_stand_in};
 use standalone::server::{
     DataDir, GroupCommit, Stop, SystemClock, TikvService, damage_of, open, task,
 };
@@ -139,7 +139,8 @@ impl Solo {
         let mut serving = JoinSet::new();
         serving.spawn(task(collect(sweeper, concurrency, stop.clone())));
         serving.spawn(task(store.serve(service.into_service(), stop.clone())));
-        serving.spawn(task(pd.serve(with_stand_in(scheduler, &addr.to_string()), stop.clone())));
+        let scheduler = with_stand_in(scheduler, &addr.to_string(), Probes::default());
+        serving.spawn(task(pd.serve(scheduler, stop.clone())));
         let place = config.data.as_ref().map_or("memory".into(), |dir| dir.display().to_string());
         tracing::info!(%addr, %pd_addr, data = place, "serving");
         Ok(Solo { addr, pd_addr, stop, serving, storage, engine, _shrinker: shrinker, _data: data })

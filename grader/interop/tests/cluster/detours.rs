@@ -110,7 +110,8 @@ impl Scene {
     async fn start() -> Scene {
         let (dir, links) = (TempDir::new().unwrap(), Links::default());
         let config = dir.path().join("scheduler.toml");
-        let still = "max-replicas = 1\n[schedule]\nregion-schedule-limit = 0\n";
+        let still =
+            "max-replicas = 1\n[schedule]\nregion-schedule-limit = 0\nreplica-schedule-limit = 0\n";
         std::fs::write(&config, still).unwrap();
         let processes = Cluster::tinykv(0, &["--config", config.to_str().unwrap()], &[]);
         let mut stores = Vec::new();

@@ -149,8 +149,10 @@ impl Listener {
         let health = HealthServer::new(HealthService::new(stop.clone()));
         let service = ServiceRouter { takes: about_health, first: health, second: service };
         let service = TimeLimit::new(Named::new(Admission(service), addr));
-        let incoming = TcpIncoming::from(self.socket).with_nodelay(Some(true));
-        let incoming = self.security.protect(incoming.filter_map(pause_on_error).boxed());
+        let incoming = TcpIncoming::from(self.socket).filter_map(pause_on_error);
+        // macOS refuses this for a connection that was reset, whose first read then ends it.
+        let incoming = incoming.inspect(|stream| _ = stream.set_nodelay(true));
+        let incoming = self.security.protect(incoming.boxed());
         let incoming = incoming.map(Ok::<_, Infallible>);
         self.security.warn_if_open(addr);
         super::expiry::watch(self.security.end());
@@ -196,9 +198,10 @@ fn can_be_dialed(address: &str) -> bool {
 /// Delays the next `accept` after a failure. Without a free file descriptor, the connection stays
 /// in the socket's queue, so the server would fail again at once and use a whole core.
 async fn pause_on_error<T>(accepted: io::Result<T>) -> Option<T> {
-    use io::ErrorKind::{ConnectionAborted, ConnectionReset};
+    use io::ErrorKind::{ConnectionAborted, ConnectionReset, InvalidInput};
+    // These mean that the client has already left. The last one is the answer of macOS.
     if let Err(error) = &accepted
-        && !matches!(error.kind(), ConnectionAborted | ConnectionReset)
+        && !matches!(error.kind(), ConnectionAborted | ConnectionReset | InvalidInput)
     {
         tracing::warn!(%error, "cannot accept a connection: close clients, or raise `ulimit -n`");
         tokio::time::sleep(ACCEPT_RETRY_DELAY).await;

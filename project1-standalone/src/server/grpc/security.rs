@@ -15,6 +15,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
 use tokio::net::TcpStream;
 
+use super::net::{Listener, through_loopback};
 use super::socket::Socket;
 
 /// The end of each error about the files.
@@ -38,9 +39,13 @@ pub struct SecurityFlags {
     pub key: Option<PathBuf>,
 }
 
-/// The encryption of a program's connections. The default is none.
+/// The encryption of a program's connections, and a server's way to itself. The default has neither.
 #[derive(Clone, Default)]
-pub struct Security(Option<Arc<Pem>>);
+pub struct Security {
+    pem: Option<Arc<Pem>>,
+    /// The address that this server advertises, and the one at which it reaches itself.
+    own_addresses: Option<Arc<[String; 2]>>,
+}
 
 /// The three files.
 struct Pem {
@@ -93,7 +98,8 @@ impl SecurityFlags {
         }
         let [ca, cert, key] = given.map(|(flag, path)| File::read(flag, path.as_deref()));
         let read = || {
-            let security = Security(Some(Arc::new(Pem { ca: ca?, cert: cert?, key: key? })));
+            let pem = Some(Arc::new(Pem { ca: ca?, cert: cert?, key: key? }));
+            let security = Security { pem, own_addresses: None };
             #[cfg(feature = "tls")]
             security.check()?;
             Ok::<_, String>(security)
@@ -124,7 +130,24 @@ impl File {
 impl Security {
     /// Returns true if connections are encrypted.
     pub fn is_on(&self) -> bool {
-        self.0.is_some()
+        self.pem.is_some()
+    }
+
+    /// Makes connections to the advertised address of `listener` go to its socket. That address is for
+    /// others, and may not work from inside a container.
+    #[must_use]
+    pub fn with_way_to(self, listener: &Listener) -> Security {
+        let socket = listener.addr().to_string();
+        let socket = through_loopback(&socket).unwrap_or(socket);
+        Security { own_addresses: Some(Arc::new([listener.advertised().into(), socket])), ..self }
+    }
+
+    /// Returns the `host:port` to dial for the server that advertises `address`.
+    pub fn way_to<'a>(&'a self, address: &'a str) -> &'a str {
+        match self.own_addresses.as_deref() {
+            Some([advertised, socket]) if advertised == address => socket,
+            _ => address,
+        }
     }
 
     /// Returns the URL of a server at this address, which is `host:port`.
@@ -135,7 +158,7 @@ impl Security {
 
     /// Returns the certificate of the authority, and this program's certificate and key.
     pub fn files(&self) -> Option<[&[u8]; 3]> {
-        self.0.as_deref().map(|pem| [&pem.ca, &pem.cert, &pem.key].map(|file| &file.bytes[..]))
+        self.pem.as_deref().map(|pem| [&pem.ca, &pem.cert, &pem.key].map(|file| &file.bytes[..]))
     }
 
     /// Checks that the other programs of the cluster will accept this one's certificate. A server
@@ -145,7 +168,7 @@ impl Security {
     /// A text that names the flaw and the next step.
     pub fn verify(&self, address: Option<&str>) -> Result<(), String> {
         let host = address.and_then(|address| Some(address.rsplit_once(':')?.0));
-        match (self.0.as_deref(), host) {
+        match (self.pem.as_deref(), host) {
             #[cfg(feature = "tls")]
             (Some(Pem { ca, cert, .. }), host) => {
                 let verified = super::certificate::verify(&ca.bytes, &cert.bytes, host);
@@ -186,7 +209,7 @@ impl Security {
     #[cfg(feature = "tls")]
     fn check(&self) -> Result<(), String> {
         use super::certificate::{check_authority, check_certificate, check_key};
-        let (Some(pem), Some(files)) = (self.0.as_deref(), self.files()) else { return Ok(()) };
+        let (Some(pem), Some(files)) = (self.pem.as_deref(), self.files()) else { return Ok(()) };
         check_authority(&pem.ca.bytes).map_err(|flaw| pem.ca.flaw(flaw))?;
         check_certificate(&pem.cert.bytes).map_err(|flaw| pem.cert.flaw(flaw))?;
         check_key(&pem.key.bytes).map_err(|flaw| pem.key.flaw(flaw))?;

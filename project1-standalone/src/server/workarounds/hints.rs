@@ -21,8 +21,7 @@ use tonic::body::Body;
 use tonic::codegen::{BoxFuture, http};
 use tower::service_fn;
 
-use super::remote::accepts_connections;
-use super::{Remote, Sender};
+use super::{Probes, Remote, Sender};
 use crate::server::GrpcService;
 use crate::server::grpc::{BATCH_PATH, PREFIX_LEN, prefix};
 
@@ -36,9 +35,13 @@ struct AnyResponse {
     region_error: Option<errorpb::Error>,
 }
 
-/// Wraps a store's service for clients, so that the Rust client gets no hint at a store that refuses
-/// connections.
-pub fn with_checked_hints(service: impl GrpcService, remote: Remote) -> impl GrpcService {
+/// Wraps a store's service for clients, so that the Rust client gets no hint at a dead store.
+/// The store's Raft messages are the signs of life for `probes`.
+pub fn with_checked_hints(
+    service: impl GrpcService,
+    remote: Remote,
+    probes: Probes,
+) -> impl GrpcService {
     service_fn(move |request: http::Request<Body>| -> BoxFuture<_, Infallible> {
         let is_stream = request.uri().path() == BATCH_PATH;
         let is_checked = Sender::of(request.headers()).is_tikv_client() && !is_stream;
@@ -47,10 +50,10 @@ pub fn with_checked_hints(service: impl GrpcService, remote: Remote) -> impl Grp
         if !is_checked {
             return Box::pin(response);
         }
-        let remote = remote.clone();
+        let (remote, probes) = (remote.clone(), probes.clone());
         Box::pin(async move {
             let Ok(response) = response.await;
-            Ok(check(response, &remote).await.unwrap_or_else(Status::into_http))
+            Ok(check(response, &remote, &probes).await.unwrap_or_else(Status::into_http))
         })
     })
 }
@@ -58,12 +61,13 @@ pub fn with_checked_hints(service: impl GrpcService, remote: Remote) -> impl Grp
 async fn check(
     response: http::Response<Body>,
     remote: &Remote,
+    probes: &Probes,
 ) -> Result<http::Response<Body>, Status> {
     let (head, body) = response.into_parts();
     let body = body.collect().await?;
     let trailers = body.trailers().cloned();
     let mut frame = body.to_bytes();
-    if let Some(message) = without_dead_leader(&frame, remote).await {
+    if let Some(message) = without_dead_leader(&frame, remote, probes).await {
         frame = [prefix(message.len()), message].concat().into();
     }
     let body = Full::new(frame).with_trailers(ready(trailers.map(Ok)));
@@ -71,11 +75,11 @@ async fn check(
 }
 
 /// Returns the encoded response without its hint, or `None` if it needs no change.
-async fn without_dead_leader(frame: &Bytes, remote: &Remote) -> Option<Vec<u8>> {
+async fn without_dead_leader(frame: &Bytes, remote: &Remote, probes: &Probes) -> Option<Vec<u8>> {
     let mut response = AnyResponse::decode(frame.get(PREFIX_LEN..)?).ok()?;
     let leader = response.region_error.as_mut()?.not_leader.as_mut()?.leader.take()?;
     let lookup = timeout(LOOKUP_TIMEOUT, remote.directory.endpoint_of(leader.store_id));
     let endpoint = lookup.await.ok()?.ok()?;
-    let is_alive = accepts_connections(endpoint.uri().authority()?.as_str()).await;
+    let is_alive = probes.is_alive(endpoint.uri().authority()?.as_str()).await;
     (!is_alive).then(|| response.encode_to_vec())
 }

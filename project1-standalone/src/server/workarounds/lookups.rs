@@ -6,12 +6,12 @@
 //! so later writes are lost, too.
 //!
 //! But both clients handle a *call* that fails: they forget the region, try again, and in the end
-//! report the error. So PD always gives them a region with a leader that accepts connections. If
+//! report the error. So PD always gives them a region with a leader that [is alive](Probes). If
 //! there is none, the leader is a *stand-in*: a store id whose address belongs to PD's own process.
 //!
 //! | PD knows | it answers |
 //! |---|---|
-//! | a leader whose store accepts a connection | as usual |
+//! | a leader whose store is alive | as usual |
 //! | the region, but no such leader within a second | the region, led by the stand-in |
 //! | no region, or the request is for another cluster | one region with all keys, led by the stand-in |
 //! | that another member leads PD | its usual refusal, so that the client goes there |
@@ -32,8 +32,7 @@ use proto::pdpb::{
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Request, Response, Status};
 
-use super::Sender;
-use super::remote::accepts_connections;
+use super::{Probes, Sender};
 use crate::pd::shared_with_etcd;
 use crate::server::{GrpcService, ServiceRouter};
 
@@ -61,14 +60,14 @@ const LOOKUP_PATHS: [&str; 3] =
 
 /// Works like [`with_etcd`](crate::pd::with_etcd), and names a stand-in at this `host:port` to the
 /// Rust client.
-pub fn with_stand_in<P: Pd>(pd: P, address: &str) -> impl GrpcService + use<P> {
+pub fn with_stand_in<P: Pd>(pd: P, address: &str, probes: Probes) -> impl GrpcService + use<P> {
     let pd = Arc::new(pd);
     // Python never looks up a store's address again, so each member of PD needs an id of its own.
     let id = FIRST_RESERVED_ID + u64::from(crc32fast::hash(address.as_bytes()));
     let stand_in = Store { id, address: address.to_owned(), ..Default::default() };
     ServiceRouter {
         takes: |path| LOOKUP_PATHS.contains(&path),
-        first: PdServer::new(Lookups { pd: pd.clone(), stand_in }),
+        first: PdServer::new(Lookups { pd: pd.clone(), stand_in, probes }),
         second: shared_with_etcd(pd),
     }
 }
@@ -77,6 +76,7 @@ pub fn with_stand_in<P: Pd>(pd: P, address: &str) -> impl GrpcService + use<P> {
 struct Lookups<P> {
     pd: Arc<P>,
     stand_in: Store,
+    probes: Probes,
 }
 
 type Answered<R> = Result<Response<R>, Status>;
@@ -86,7 +86,7 @@ fn is_for_rust<Q>(request: &Request<Q>) -> bool {
 }
 
 impl<P: Pd> Lookups<P> {
-    /// Returns the answer to `ask` once its leader accepts connections, or else the stand-in.
+    /// Returns the answer to `ask` once its leader is alive, or else the stand-in.
     async fn led_region<F: Future<Output = Answered<GetRegionResponse>>>(
         &self,
         header: Option<RequestHeader>,
@@ -102,7 +102,7 @@ impl<P: Pd> Lookups<P> {
                         region = all_keys(FOREIGN_REGION_ID);
                         break;
                     }
-                    Ok(answer) if self.accepts(header, answer.leader).await => {
+                    Ok(answer) if self.is_alive(header, answer.leader).await => {
                         return Some(Ok(Response::new(answer)));
                     }
                     Ok(GetRegionResponse { region: Some(known), .. }) => region = known,
@@ -125,14 +125,14 @@ impl<P: Pd> Lookups<P> {
         }))
     }
 
-    /// Returns true if there is a leader, and its store accepts connections.
-    async fn accepts(&self, header: Option<RequestHeader>, leader: Option<Peer>) -> bool {
+    /// Returns true if there is a leader, and its store is alive.
+    async fn is_alive(&self, header: Option<RequestHeader>, leader: Option<Peer>) -> bool {
         let Some(Peer { store_id, .. }) = leader else { return false };
         let found = self.pd.get_store(Request::new(GetStoreRequest { header, store_id })).await;
         match found.map(|answer| answer.into_inner().store) {
             // A store in this process needs no test.
             Ok(Some(store)) if store.address == self.stand_in.address => true,
-            Ok(Some(store)) => accepts_connections(&store.address).await,
+            Ok(Some(store)) => self.probes.is_alive(&store.address).await,
             Ok(None) | Err(_) => false,
         }
     }

@@ -14,20 +14,23 @@
 //! | both | follows a hint to a store that refuses the connection, and keeps that leader | drops the hint | `hints.rs` |
 //!
 //! [`Sender`] recognizes the clients. [`Remote`] calls other stores, which it finds in a
-//! [`Directory`]. A server with one store needs neither of these two.
+//! [`Directory`]. [`Probes`] tell whether a store is alive. A server with one store needs only the first.
 //!
 //! Left out: a store may die after it was tested and before Python's first connection to it. And no
-//! server can help a client whose member of PD is dead. `docs/src/clients.md` describes both.
+//! server can help a client that cannot reach a store, or whose member of PD is dead.
+//! `docs/src/clients.md` describes these cases.
 //!
 //! The tests are in `grader/interop/tests/clients/official_clients`: `outages` and `scans.rs`.
 
 mod hints;
 mod lookups;
+mod probes;
 mod remote;
 mod scans;
 mod sender;
 
 pub use hints::with_checked_hints;
 pub use lookups::with_stand_in;
+pub use probes::Probes;
 pub use remote::{Directory, Remote};
 pub use sender::Sender;

@@ -2,21 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use bytes::Bytes;
 use proto::pdpb::GetRegionResponse;
 use proto::tikvpb::tikv_client::TikvClient;
-use tokio::net::TcpStream;
-use tokio::time::timeout;
 use tonic::Status;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::raw::MAX_ANSWER_LEN;
-
-/// The time in which a store must accept a connection. With a server's hold of one second, it stays
-/// below the client's two seconds.
-const PROBE_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// PD's knowledge of a cluster. An answer may be outdated, because each store checks its requests.
 /// Each method fails if PD does not answer, or refuses the question.
@@ -68,14 +61,4 @@ impl Remote {
         // No code panics while it holds the mutex.
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// Returns true if a connection to this `host:port` can be opened now.
-pub(super) async fn accepts_connections(address: &str) -> bool {
-    let Ok(Ok(probe)) = timeout(PROBE_TIMEOUT, TcpStream::connect(address)).await else {
-        return false;
-    };
-    // After an orderly close, each probe would block one of this machine's ports for a minute.
-    let _ = probe.set_zero_linger();
-    true
 }

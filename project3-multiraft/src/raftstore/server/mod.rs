@@ -4,7 +4,7 @@
 //! ```text
 //!   clients ──gRPC──> a service on `RaftStorage` ──────────┐ inbox (bounded)        ┌──> log writer thread ──> raft.wal, raft.redb
 //!   stores ───gRPC──> StoreService ────────────────────────┴──> loop: Store ────────┼──> kv writer thread ───> kv.redb
-//!   stores <──gRPC── Transport: two queues and streams per store <──────────────────┼──> region worker thread ─> kv.redb
+//!   stores <──gRPC── Transport: three queues and streams per store <────────────────┼──> region worker thread ─> kv.redb
 //!   scheduler <──gRPC── Reports: heartbeats out, operators and ids in <─────────────┘
 //! ```
 //!
@@ -12,6 +12,7 @@
 //! - `identity`: the store's id. The scheduler assigns it once; the disk stores it.
 //! - `record`, `stamps`: the store's file about its cluster, which is used to detect an older copy
 //!   or a twin of the store, and to rebuild a lost scheduler.
+//! - `cluster_clock`: the time by which raw values expire, even if this machine's clock is off.
 //! - `replace`: instructions for replacing a store that has lost data.
 //! - `driver`: passes inputs to the store and carries out its effects. The loop, the log writer,
 //!   the transport and the service between stores are project 2's (`raftkv::server`). They do not
@@ -45,6 +46,7 @@
 //! | to the scheduler | 4096 reports | the report is dropped; the next heartbeat repeats it |
 
 mod clocks;
+mod cluster_clock;
 mod commits;
 mod config;
 mod driver;
@@ -66,6 +68,7 @@ mod stamps;
 mod start;
 mod status;
 
+pub use cluster_clock::ClusterClock;
 pub use config::{Flags, Settings};
 pub use driver::{Inputs, Order};
 pub use identity::{has_store, reserve_id, stored_id};

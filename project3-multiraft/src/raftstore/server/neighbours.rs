@@ -19,6 +19,7 @@ use proto::tikvpb::tikv_client::TikvClient;
 use raftkv::observer::{PeerObserver, PeerView};
 use raftkv::server::{Neighbours, check_receiver, endpoint, number};
 use standalone::clock::{Clock as _, UnixSeconds};
+use standalone::server::workarounds::Probes;
 use standalone::server::{Security, SystemClock};
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -56,6 +57,7 @@ pub(super) enum DirectoryConflict {
 pub struct Stores {
     pub(super) own_store_id: u64,
     pub(super) pd: Pd,
+    pub(super) probes: Probes,
     // Needs a lock because each connection has its own task. Never held across an await.
     record: Arc<Mutex<Record>>,
     clocks: Arc<Mutex<Clocks>>,
@@ -69,6 +71,7 @@ impl Stores {
         Stores {
             own_store_id: me,
             pd,
+            probes: Probes::default(),
             record: Arc::new(Mutex::new(record)),
             clocks: Arc::default(),
             unknown_member: Arc::default(),
@@ -248,6 +251,13 @@ impl Neighbours for Stores {
         Err(Status::failed_precondition(format!(
             "this store belongs to cluster {own}, but store {store} to cluster {cluster}"
         )))
+    }
+
+    fn heard(&self, store: u64) {
+        let address = self.record().stores.get(&store).map(|known| known.address.clone());
+        if let Some(address) = address {
+            self.probes.heard(&address);
+        }
     }
 
     fn confirmed_time(&self) -> UnixSeconds {

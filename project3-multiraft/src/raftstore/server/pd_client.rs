@@ -5,7 +5,7 @@
 //! regularly, and the store asks again for ids that did not arrive.
 
 use std::mem::replace;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use proto::metapb::Store;
 use proto::pdpb::{
@@ -14,13 +14,15 @@ use proto::pdpb::{
 };
 use raftkv::server::Input;
 use raftkv::storage::Shortage;
-use standalone::server::{Stop, task, with_causes};
+use standalone::clock::{Clock as _, UnixSeconds};
+use standalone::server::{Stop, SystemClock, task, with_causes};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::sync::{oneshot, watch};
 use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
+use super::cluster_clock::ClusterClock;
 use super::driver::{Counts, Inputs, Order};
 use super::identity::announce;
 use super::pd::{Pd, PdError, RETRY_INTERVAL};
@@ -138,16 +140,16 @@ async fn report_split(pd: Pd, mut split: ReportBatchSplitRequest) {
 pub(super) async fn live(
     pd: Pd,
     store: Store,
+    clock: ClusterClock,
     data: std::path::PathBuf,
     mut counts: watch::Receiver<Counts>,
     inputs: Inputs,
     stopping: Stop,
 ) {
-    // This is outside the core, so it may read the machine's clock.
-    let seconds = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-    let start_time = u32::try_from(seconds).unwrap_or(u32::MAX);
+    let start_time = u32::try_from(SystemClock.now()).unwrap_or(u32::MAX);
     let (mut beats, mut is_stopping) = (Stop::new().beats(STORE_HEARTBEAT_INTERVAL), false);
     let (mut silent_beats, mut was_unreachable) = (0, false);
+    let mut was_off = false;
     let warm_at = tokio::time::Instant::now() + WARM_UP_DELAY;
     loop {
         tokio::select! {
@@ -173,6 +175,13 @@ pub(super) async fn live(
         } = *counts.borrow_and_update();
         // A capacity of 0 means that the size is unknown.
         let Disk { capacity, available } = Disk::measure(&data).unwrap_or_default();
+        let clock_error_seconds = clock.error_seconds();
+        if !replace(&mut was_off, clock_error_seconds != 0) && was_off {
+            tracing::warn!(
+                seconds_ahead = clock_error_seconds,
+                "this machine's clock is off, so values expire by the other stores' clocks: set it"
+            );
+        }
         let stats = StoreStats {
             store_id: store.id,
             capacity,
@@ -191,12 +200,21 @@ pub(super) async fn live(
             unsplittable_region: unsplittable.unwrap_or(0),
             unreached_store: unreached_store_id.unwrap_or(0),
             lagging_store: lagging_store_id.unwrap_or(0),
+            clock: SystemClock.now(),
+            clock_error_seconds,
             ..Default::default()
         };
+        let sent_at = tokio::time::Instant::now();
         let sent = beat(&pd, &store, stats, &inputs).await;
+        // The readings in a late answer would look like clocks that are behind.
+        if let Ok(readings) = &sent
+            && sent_at.elapsed() < STORE_HEARTBEAT_INTERVAL
+        {
+            clock.compare(readings);
+        }
         let is_repeated = replace(&mut was_unreachable, matches!(sent, Err(PdError::Failed(_))));
         let (why, next) = match sent {
-            Ok(()) => continue,
+            Ok(_) => continue,
             Err(why @ PdError::Refused(_)) => (why, "tinykv ctl store"),
             Err(why @ PdError::Foreign { .. }) => (why, "tinykv ctl scheduler"),
             Err(_) if is_repeated => continue,
@@ -209,8 +227,13 @@ pub(super) async fn live(
     }
 }
 
-/// Sends one heartbeat, and does what the response asks for.
-async fn beat(pd: &Pd, store: &Store, stats: StoreStats, inputs: &Inputs) -> Result<(), PdError> {
+/// Sends one heartbeat, and does what the response asks for. Returns the other stores' clocks.
+async fn beat(
+    pd: &Pd,
+    store: &Store,
+    stats: StoreStats,
+    inputs: &Inputs,
+) -> Result<Vec<UnixSeconds>, PdError> {
     let send = |store_report| {
         let (header, stats) = (Some(pd.header()), Some(stats.clone()));
         let beat = StoreHeartbeatRequest { header, stats, store_report };
@@ -228,10 +251,10 @@ async fn beat(pd: &Pd, store: &Store, stats: StoreStats, inputs: &Inputs) -> Res
         let (report, reported) = oneshot::channel();
         inputs.put(Input::Word(Order::Report(report))).await;
         // An error means that the store is ending.
-        let Ok(report) = reported.await else { return Ok(()) };
+        let Ok(report) = reported.await else { return Ok(answer.clocks) };
         send(Some(StoreReport { step: plan.step, ..report })).await?;
     }
-    Ok(())
+    Ok(answer.clocks)
 }
 
 /// Returns the total size of the files in the store's folder, in bytes.

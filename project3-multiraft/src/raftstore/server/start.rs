@@ -20,6 +20,7 @@ use standalone::server::{DataDir, Layout, ServiceRouter, Stop, task};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
+use super::cluster_clock::ClusterClock;
 use super::commits::Commits;
 use super::config::Settings;
 use super::driver::{Counts, Driver, Inputs, Order};
@@ -45,6 +46,8 @@ pub(super) const LAYOUT: Layout =
 
 /// The parts from which a service for clients can be built.
 pub struct Handles {
+    /// The clock for the expiry of raw values.
+    pub clock: ClusterClock,
     /// The replicated storage.
     pub storage: Arc<RaftStorage<Inputs>>,
     /// The input queue of the store's loop, for commands that are not writes or reads of the
@@ -211,7 +214,9 @@ impl StoreServer {
         };
         let ended = server::spawn(driver, incoming, dones)?;
 
+        let clock = ClusterClock::default();
         let handles = Handles {
+            clock: clock.clone(),
             storage,
             inputs: inputs.clone(),
             pd: pd.clone(),
@@ -221,7 +226,8 @@ impl StoreServer {
             registry: metrics.registry().clone(),
         };
         let Served { clients, pages: more } = clients(handles);
-        let clients = with_checked_hints(clients, Remote::new(pd.clone()));
+        let clients =
+            with_checked_hints(clients, Remote::new(pd.clone()), neighbours.probes.clone());
         let stores = StoreService::new(neighbours, inputs.clone(), stop.clone()).into_server();
         let all = ServiceRouter { takes: between_stores, first: stores, second: clients };
         let mut serving = JoinSet::new();
@@ -229,7 +235,7 @@ impl StoreServer {
         let mut ticking = JoinSet::new();
         ticking.spawn(task(inputs.clone().tick(Stop::new())));
         let (disk, counted_too) = (settings.data.clone(), counted.clone());
-        let live = live(pd, about, disk, counted_too, inputs.clone(), stopping.clone());
+        let live = live(pd, about, clock, disk, counted_too, inputs.clone(), stopping.clone());
         let stopped = stop.clone().stopped();
         let ((found, twin), to_loop) = (oneshot::channel(), inputs.clone());
         // A call to a scheduler that hangs must not delay the shutdown.

@@ -19,7 +19,7 @@ use crate::scheduler::region::{RegionInfo, is_voter};
 use crate::scheduler::step::Step;
 
 /// The reason for refusing a step that would stop its region.
-pub(super) const NO_MAJORITY: &str = "the region would have no working majority, because too many of \
+pub(crate) const NO_MAJORITY: &str = "the region would have no working majority, because too many of \
      its voters are down, pending or on a lost store: wait until they are back, or remove one of \
      those first";
 

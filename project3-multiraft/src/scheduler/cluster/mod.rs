@@ -41,6 +41,8 @@ use super::rng::Rng;
 use super::saved::{self, Corrupt, Saved};
 use super::scatter::Group;
 use super::store::StoreInfo;
+#[cfg(feature = "server")]
+pub(super) use majority::NO_MAJORITY;
 use restart::Restart;
 
 /// The cluster. See the module for its rules, and [`scheduler`](super) for an overview.

@@ -17,7 +17,7 @@
 //! **Holding.** The cluster answers at once, even if a region's leader is unknown. Official clients
 //! cope better with a late answer than with an incomplete one. So [`Service`] asks again for up to
 //! a second before it sends such an answer. The Rust client would lose writes even then, so it is sent
-//! to `stand_in` instead.
+//! to `stand_in` instead. An administrator's removal waits for a `roll_call` of the stores.
 
 mod clones;
 mod config;
@@ -27,6 +27,7 @@ mod links;
 mod local;
 mod member;
 mod recover;
+mod roll_call;
 mod service;
 mod stand_in;
 mod start;

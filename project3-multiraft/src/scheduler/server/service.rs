@@ -7,6 +7,7 @@
 //! - A request to split regions is held until they have split.
 //! - Requests for ids and timestamps are held after a restart, until the stores have reported.
 //! - The address of a store is refused if it leads to the original of a cloned cluster.
+//! - A store's heartbeat is answered with the other stores' clocks.
 //! - The stream of timestamps ends at a request that cannot be answered.
 //! - The stream of region heartbeats carries orders in the other direction. Each store has one
 //!   stream.
@@ -35,8 +36,9 @@ use proto::pdpb::{
     UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
 };
 use raftkv::server::number;
+use standalone::clock::UnixSeconds;
 use standalone::pd::answer_queries;
-use standalone::server::workarounds::{Sender, with_stand_in};
+use standalone::server::workarounds::{Probes, Sender, with_stand_in};
 use standalone::server::{GrpcService, Security, Stop, task};
 use tokio::sync::mpsc;
 use tonic::codegen::BoxStream;
@@ -48,24 +50,29 @@ use super::stand_in::WithStandIn;
 use crate::raftstore::raw_splits::RAW_ONLY;
 use crate::raftstore::server::record::STAMP;
 use crate::scheduler::replicated::Needs;
-use crate::scheduler::{Cluster, saved};
+use crate::scheduler::store::StoreInfo;
+use crate::scheduler::{Cluster, Millis, saved};
 
 /// The number of times that a client's splits are ordered, a second apart, unless the client asks
 /// for fewer.
 const MAX_SPLIT_ATTEMPTS: u64 = 10;
+
+/// The age above which the reading of a store's clock is no longer current.
+const MAX_READING_AGE_MS: Millis = 5_000;
 
 /// The gRPC service.
 pub struct Service {
     driver: Arc<Driver>,
     member: Member,
     security: Security,
+    probes: Probes,
     stop: Stop,
 }
 
 impl Service {
     /// Creates the service for a single-member scheduler. Its streams end when `stop` fires.
     pub(crate) fn new(driver: Arc<Driver>, member: Member, stop: Stop) -> Self {
-        Service { driver, member, security: Security::default(), stop }
+        Service { driver, member, security: Security::default(), probes: Probes::default(), stop }
     }
 
     /// Sets the encryption that the addresses of several members are listed with.
@@ -79,8 +86,8 @@ impl Service {
     pub(crate) fn into_server(self) -> impl GrpcService {
         let url = self.member.client_urls.first().map_or("", String::as_str);
         let address = url.split_once("://").map_or(url, |(_, address)| address).to_owned();
-        let security = self.security.clone();
-        WithStandIn::new(with_stand_in(self, &address), address, security)
+        let (security, probes) = (self.security.clone(), self.probes.clone());
+        WithStandIn::new(with_stand_in(self, &address, probes), address, security)
     }
 
     /// Returns [`Driver::answer`] as a response.
@@ -99,6 +106,13 @@ type Answered<R> = Result<Response<R>, Status>;
 // Returns true if the answer has a region with a reachable leader. Other answers may improve soon.
 fn is_led(answer: &GetRegionResponse) -> bool {
     answer.leader.is_some()
+}
+
+/// Returns what a store's clock shows now, if the store has reported that a moment ago.
+fn current_reading(store: &StoreInfo, now: Millis) -> Option<UnixSeconds> {
+    let age_ms = now.saturating_sub(store.heard);
+    let clock = store.stats.as_ref()?.clock;
+    (clock > 0 && age_ms <= MAX_READING_AGE_MS).then(|| clock.saturating_add(age_ms / 1_000))
 }
 
 #[tonic::async_trait]
@@ -318,7 +332,24 @@ impl Pd for Service {
         &self,
         request: Request<StoreHeartbeatRequest>,
     ) -> Answered<StoreHeartbeatResponse> {
-        self.inform(|c, times| c.store_heartbeat(request.into_inner(), times.uptime)).await
+        let request = request.into_inner();
+        let sender = request.stats.as_ref().map_or(0, |stats| stats.store_id);
+        self.inform(|cluster, times| {
+            let answer = cluster.store_heartbeat(request, times.uptime);
+            if answer.header.as_ref().is_some_and(|header| header.error.is_some()) {
+                return answer;
+            }
+            let mut clocks = Vec::new();
+            for store in cluster.stores() {
+                if store.id() == sender {
+                    self.probes.heard(&store.store.address);
+                } else {
+                    clocks.extend(current_reading(store, times.uptime));
+                }
+            }
+            StoreHeartbeatResponse { clocks, ..answer }
+        })
+        .await
     }
 
     async fn sync_max_ts(&self, request: Request<SyncMaxTsRequest>) -> Answered<SyncMaxTsResponse> {

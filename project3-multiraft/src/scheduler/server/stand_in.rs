@@ -21,8 +21,8 @@ use tonic::{Request, Response, Status};
 
 use crate::raftstore::server::Pd;
 
-const REFUSAL: &str = "no store serves this key: its region has no leader that the scheduler can \
-    reach, or this client is from a cluster that was replaced. Try again, and see `tinykv ctl health`";
+const REFUSAL: &str = "no store serves this key: its region has no leader that is alive, \
+    or this client is from a cluster that was replaced. Try again, and see `tinykv ctl health`";
 
 /// The scheduler's services, with the stand-in beside them.
 #[derive(Clone)]

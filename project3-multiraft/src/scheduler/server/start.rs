@@ -8,7 +8,7 @@ use axum::Router;
 use proto::pdpb::Member;
 use standalone::Error;
 use standalone::server::net::Listener;
-use standalone::server::{ServiceRouter, Stop, SystemClock, task};
+use standalone::server::{Security, ServiceRouter, Stop, SystemClock, task};
 use tokio::task::JoinSet;
 
 use super::driver::Persistence;
@@ -33,6 +33,9 @@ pub struct Scheduler {
     stop: Stop,
     serving: JoinSet<()>,
     pages: (Arc<Driver>, Router),
+    /// The advertised address.
+    address: String,
+    security: Security,
 }
 
 impl Scheduler {
@@ -57,7 +60,9 @@ impl Scheduler {
         if let Err(why) = settings.security.verify(Some(listener.advertised())) {
             tracing::warn!("connections will be refused: {why}");
         }
-        let listener = listener.with_security(settings.security.clone());
+        let security = settings.security.clone().with_way_to(&listener);
+        let address = listener.advertised().to_owned();
+        let listener = listener.with_security(security.clone());
         let pages = crate::pages::bind(&settings.status_addr).await?;
         let (addr, status_addr) = (listener.addr(), pages.addr()?);
 
@@ -78,7 +83,7 @@ impl Scheduler {
         let service = ServiceRouter {
             takes: between_members,
             first: Inbox::server(driver.clone()),
-            second: service.with_security(settings.security.clone()).into_server(),
+            second: service.with_security(security.clone()).into_server(),
         };
 
         let router = status::router(driver.clone())
@@ -98,7 +103,15 @@ impl Scheduler {
         serving.spawn(task(tick(driver.clone(), stop.clone())));
         serving.spawn(task(pages.serve(router.clone(), stop.clone())));
         tracing::info!(%addr, %status_addr, cluster, data = %settings.data.display(), "serving");
-        Ok(Scheduler { addr, status_addr, stop, serving, pages: (driver, router) })
+        Ok(Scheduler {
+            addr,
+            status_addr,
+            stop,
+            serving,
+            pages: (driver, router),
+            address,
+            security,
+        })
     }
 
     /// Returns the driver, and the status pages.
@@ -115,6 +128,11 @@ impl Scheduler {
     /// Returns the address for stores and clients.
     pub fn addr(&self) -> SocketAddr {
         self.addr
+    }
+
+    /// Returns what a client in this process needs to connect: the address, and the way there.
+    pub fn for_own_client(&self) -> (String, Security) {
+        (self.address.clone(), self.security.clone())
     }
 
     /// Returns the address of the status pages.

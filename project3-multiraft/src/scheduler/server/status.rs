@@ -15,6 +15,7 @@ use prometheus::{IntGauge, IntGaugeVec, Opts, Registry};
 use serde_json::{Value, json};
 
 use super::driver::{Driver, Times};
+use super::roll_call::check_removal;
 use crate::pages;
 use crate::scheduler::{Change, Cluster, Kind};
 
@@ -88,6 +89,7 @@ async fn metrics(State(driver): State<Arc<Driver>>) -> Page {
 async fn remove(State(driver): State<Arc<Driver>>, Path(store): Path<u64>) -> Page {
     // Before the stores have reported, a store with peers may look empty and become a tombstone.
     driver.wait_for_ids().await.map_err(|e| failed(&e.message()))?;
+    driver.roll_call().await.map_err(|e| failed(&e.message()))?;
     change(driver.inform(|cluster, _| cluster.remove_store(store)).await)
 }
 
@@ -120,7 +122,16 @@ async fn plan(
             ));
         }
     };
-    let taken = driver.inform(|cluster, times| cluster.admin(region, vec![change], times.uptime));
+    let working = match change {
+        Change::Remove { .. } => Some(driver.roll_call().await.map_err(|e| failed(&e.message()))?),
+        _ => None,
+    };
+    let taken = driver.inform(|cluster, times| {
+        if let Some(working) = &working {
+            check_removal(cluster, region, store, working)?;
+        }
+        cluster.admin(region, vec![change], times.uptime)
+    });
     match taken.await.map_err(|e| failed(&e.message()))? {
         Ok(()) => Ok("accepted\n".into_response()),
         Err(why) => Err((StatusCode::BAD_REQUEST, format!("{why}\n"))),

@@ -40,9 +40,8 @@ pub fn warnings(playground: &mut Playground) -> String {
     let warning = |lost: LostStore| {
         format!(
             "warning: {lost}.\n\
-             If the other stores still serve all keys, you can replace it. Wait 25 seconds,\n\
-             until the cluster knows of its death. Then run, in another terminal:\n\n  \
-             {ctl} add-store\n  {ctl} remove-store {}\n\n",
+             If the other stores still serve all keys, you can replace it. Run, in another terminal:\n\n  \
+             {ctl} remove-store {}\n  {ctl} add-store\n\n",
             lost.id
         )
     };

@@ -1,5 +1,6 @@
 //! Asks the status pages.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use http_body_util::{BodyExt as _, Limited};
@@ -13,6 +14,11 @@ use crate::AnyError;
 /// The time limit for a response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The same for a removal, which waits for the stores after the scheduler's start, and then for a store
+/// that has just died. And the time after which the user is told of that wait.
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(70);
+const NOTICE_DELAY: Duration = Duration::from_secs(3);
+
 /// The maximum length of a response, in bytes.
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
@@ -22,6 +28,28 @@ const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// The address cannot be reached, or the status is not 200. The text is then the body of the
 /// response.
 pub async fn ask(
+    method: &str,
+    addr: &str,
+    path: &str,
+    header: Option<&str>,
+) -> Result<String, AnyError> {
+    ask_within(RESPONSE_TIMEOUT, method, addr, path, header).await
+}
+
+/// Works like [`ask`] for the removal of a peer or a store.
+pub async fn order_removal(addr: &str, path: &str) -> Result<String, AnyError> {
+    let mut answer = pin!(ask_within(REMOVAL_TIMEOUT, "POST", addr, path, None));
+    if let Ok(answer) = timeout(NOTICE_DELAY, &mut answer).await {
+        return answer;
+    }
+    eprintln!(
+        "a store is silent: waiting about 20 s, until the scheduler knows whether it is dead"
+    );
+    answer.await
+}
+
+async fn ask_within(
+    limit: Duration,
     method: &str,
     addr: &str,
     path: &str,
@@ -52,8 +80,6 @@ pub async fn ask(
             body => Err(body.into()),
         }
     };
-    let late = || {
-        format!("the status pages at {addr} did not answer for {} s", RESPONSE_TIMEOUT.as_secs())
-    };
-    timeout(RESPONSE_TIMEOUT, exchange).await.map_err(|_| late())?
+    let late = || format!("the status pages at {addr} did not answer for {} s", limit.as_secs());
+    timeout(limit, exchange).await.map_err(|_| late())?
 }

@@ -23,10 +23,8 @@ pub async fn scheduler(
         dashboard::of_scheduler(driver, collector.clone())
     };
     let collect = |scheduler: &Scheduler| {
-        // The collector is a client, so it uses the address that the certificate names.
-        let public =
-            settings.advertise_addr.clone().unwrap_or_else(|| scheduler.addr().to_string());
-        collector.clone().start(public, settings.security.clone())
+        let (address, security) = scheduler.for_own_client();
+        collector.clone().start(address, security)
     };
     run_scheduler(settings, pages, collect).await
 }

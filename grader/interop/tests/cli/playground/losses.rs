@@ -90,8 +90,6 @@ fn replace(home: &Home, id: &str, folder: &Path, cause: &str) {
     playground.insist(&["txn", "put", "alice", "100"]);
 
     let said = playground.server.process().said();
-    assert!(said.contains("Wait 25 seconds"), "{said}");
-    sleep(Duration::from_secs(25));
     let commands = said.lines().filter_map(|line| Some(line.split_once("tinykv ctl ")?.1));
     let commands: Vec<&str> = commands.filter(|words| words.starts_with("--pd")).collect();
     assert_eq!(commands.len(), 2, "{said}");

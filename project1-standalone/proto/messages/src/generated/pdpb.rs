@@ -355,6 +355,12 @@ pub struct StoreStats {
     /// Our own: a store whose copy of a region stays behind its leader on this store, or 0.
     #[prost(uint64, tag = "1009")]
     pub lagging_store: u64,
+    /// Our own: the machine's clock, in seconds since 1970.
+    #[prost(uint64, tag = "1010")]
+    pub clock: u64,
+    /// Our own: the seconds by which that clock is ahead of most stores, or 0 if it is not off.
+    #[prost(sint64, tag = "1011")]
+    pub clock_error_seconds: i64,
 }
 /// The traffic of one peer since the last report.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -393,6 +399,9 @@ pub struct StoreHeartbeatResponse {
     /// Send another heartbeat at once, with a store_report.
     #[prost(message, optional, tag = "5")]
     pub recovery_plan: ::core::option::Option<RecoveryPlan>,
+    /// Our own: the present time by the clock of each other store that runs, in seconds since 1970.
+    #[prost(uint64, repeated, tag = "1000")]
+    pub clocks: ::prost::alloc::vec::Vec<u64>,
 }
 /// All peers of a store.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -105,7 +105,11 @@ impl Session {
         // The scheduler would accept a peer on a store that does not exist.
         self.require_store(store).await.map_err(refused)?;
         let path = format!("/regions/{region}/{what}/{store}");
-        let mut why = match http::ask("POST", pages, &path, None).await {
+        let answer = match what {
+            "remove-peer" => http::order_removal(pages, &path).await,
+            _ => http::ask("POST", pages, &path, None).await,
+        };
+        let mut why = match answer {
             Ok(said) => return Ok(say(said)?),
             Err(why) => why.to_string(),
         };

@@ -98,8 +98,7 @@ enum Command {
     Store,
     /// Check all stores, and wake and read all regions. Exit code 0: healthy, 3: degraded, 1: unavailable
     Health,
-    /// Move all peers of a store to other stores, and then remove it permanently. If the store is
-    /// dead, first wait 25 seconds after its death
+    /// Move all peers of a store to other stores, and then remove it permanently
     RemoveStore { store: u64 },
     /// Cancel the removal of a store that still has peers
     KeepStore { store: u64 },

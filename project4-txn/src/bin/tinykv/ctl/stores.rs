@@ -210,8 +210,8 @@ impl Session {
         }
     }
 
-    /// Returns a line for each store that is near its reserve of disk space, is overloaded, or has a
-    /// region that cannot split. None of these is a failure.
+    /// Returns a line for each store that is near its reserve of disk space, is overloaded, has a
+    /// wrong clock, or has a region that cannot split. None of these is a failure.
     async fn notes(&self, stores: &[Observed]) -> Result<Vec<String>, AnyError> {
         let mut lines = Vec::new();
         for seen in stores.iter().filter(|seen| seen.works()) {
@@ -228,6 +228,13 @@ impl Session {
                 let (id, regions) = (seen.store.id, stats.region_count);
                 lines.push(format!(
                     "warning: store {id} is overloaded by its {regions} regions, so its elections are slow: {WAY_OUT_OF_OVERLOAD}"
+                ));
+            }
+            if stats.clock_error_seconds != 0 {
+                let (id, seconds) = (seen.store.id, stats.clock_error_seconds.unsigned_abs());
+                let way = if stats.clock_error_seconds > 0 { "ahead of" } else { "behind" };
+                lines.push(format!(
+                    "warning: the clock of store {id} is {seconds} s {way} the other stores' clocks, so it uses theirs: set it"
                 ));
             }
             let region = stats.unsplittable_region;
@@ -296,7 +303,11 @@ impl Session {
     async fn change_store(&self, store: u64, route: &str) -> Result<(), AnyError> {
         let pages = self.own_status().await?;
         self.require_store(store).await?;
-        let asked = http::ask("POST", pages, &format!("/stores/{store}/{route}"), None).await;
+        let path = format!("/stores/{store}/{route}");
+        let asked = match route {
+            "remove" => http::order_removal(pages, &path).await,
+            _ => http::ask("POST", pages, &path, None).await,
+        };
         asked.map(drop).map_err(|why| format!("{why}. `tinykv ctl store` shows all stores").into())
     }
 
