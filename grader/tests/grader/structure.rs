@@ -61,6 +61,29 @@ fn the_architecture_lists_and_draws_every_crate() {
     }
 }
 
+/// Returns the numbers of rules, such as "R4", in a text.
+fn rules(text: &str) -> impl Iterator<Item = &str> {
+    let is_rule = |word: &&str| word.strip_prefix('R').is_some_and(|n| n.parse::<u8>().is_ok());
+    text.split(|c: char| !c.is_alphanumeric() && c != '_').filter(is_rule)
+}
+
+#[test]
+fn the_book_states_each_rule_that_a_comment_cites() {
+    let course = course();
+    let pages = ["docs/src/architecture.md", "docs/src/chapter-2b.md"]
+        .map(|page| course.read(page).unwrap());
+    let stated: Vec<&str> = pages.iter().flat_map(|page| rules(page)).collect();
+    let folders =
+        ["project1-standalone", "project2-raftkv", "project3-multiraft", "project4-txn", "grader"];
+    for path in folders.iter().flat_map(|folder| tree::rust_files(&course.root, folder).unwrap()) {
+        let text = course.read(&path).unwrap();
+        let comments = text.lines().filter_map(|line| Some(line.split_once("//")?.1));
+        for rule in comments.flat_map(rules) {
+            assert!(stated.contains(&rule), "{path} cites {rule}: state it in architecture.md");
+        }
+    }
+}
+
 /// `.ci/run promise` checks only the releases in that table.
 #[test]
 fn the_changelog_has_one_heading_for_each_release() {
