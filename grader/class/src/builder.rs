@@ -9,6 +9,7 @@
 //!   as source nor compiled.
 
 mod profile;
+mod tools;
 mod warm;
 
 use std::collections::BTreeMap;
@@ -254,7 +255,7 @@ impl Workshop {
     pub(crate) fn subject(&self, base: Base, package: &str, program: &Path) -> Result<PathBuf> {
         use std::os::unix::fs::PermissionsExt;
         let folder = self.place.join("run").join(format!("{base:?}-{package}").to_lowercase());
-        fs::create_dir_all(&folder).context("the folder of programs cannot be made")?;
+        crate::folders::make_passable(&folder).context("the folder of programs cannot be made")?;
         let copy = folder.join("subject");
         // Create a new file each time, because a process that has not ended yet may still use the
         // old one.
@@ -324,10 +325,12 @@ impl Workshop {
         // Fetch dependencies before the build, because the sandbox has no network. Ignore errors:
         // if something is missing, the build reports it.
         let _ = command.args(["fetch", "--locked", "--quiet", "--target", host]).output();
-        if self.sandbox.owner().is_some() {
-            open_to_all(&self.cargo_home.join("registry/src"))?;
-        }
-        Ok(())
+        self.share(&self.cargo_home.join("registry"))
+    }
+
+    /// Lets the sandbox read a folder, if it runs as another user.
+    fn share(&self, folder: &Path) -> Result<()> {
+        if self.sandbox.owner().is_some() { open_to_all(folder) } else { Ok(()) }
     }
 
     /// Builds packages from the `sources` in the course folder. The course's own code has no time
@@ -340,10 +343,6 @@ impl Workshop {
                 .all(|(path, text)| ours.iter().flatten().any(|o| o.get(path) == Some(text)))
         };
         let limit = (!sources.iter().all(is_ours)).then_some(BUILD);
-        let mut path = self.sysroot.join("bin").into_os_string();
-        // The system's linker comes first. One in /usr/local often leads to a folder such as /opt,
-        // which the sandbox does not show.
-        path.push(":/usr/bin:/bin:/usr/local/bin");
         let mut readable = vec![self.course_folder(), self.sandbox.helper.clone()];
         if !self.sysroot.starts_with("/usr") {
             readable.push(self.sysroot.clone());
@@ -355,29 +354,30 @@ impl Workshop {
             }
         }
         readable.extend(self.shown.iter().cloned());
+        let mut env = tools::environment(self.sandbox.kind, &self.sysroot);
+        env.extend([
+            ("HOME".into(), "/tmp".into()),
+            ("CARGO_HOME".into(), self.cargo_home.clone().into()),
+            // Set both variables, whatever the user's settings are. Otherwise the students'
+            // crates could be built into the same folder as the judges.
+            ("CARGO_TARGET_DIR".into(), self.target().into()),
+            ("CARGO_BUILD_BUILD_DIR".into(), self.target().into()),
+            ("CARGO_NET_OFFLINE".into(), "true".into()),
+            // Subjects print no backtraces. Debug data would slow down each copy and link.
+            ("CARGO_PROFILE_DEV_DEBUG".into(), "false".into()),
+            ("LC_ALL".into(), "C.UTF-8".into()),
+        ]);
         let room = Policy {
             readable,
             writable: vec![self.target()],
             folder: self.course_folder(),
-            env: vec![
-                ("PATH".into(), path),
-                ("HOME".into(), "/tmp".into()),
-                ("CARGO_HOME".into(), self.cargo_home.clone().into()),
-                // Set both variables, whatever the user's settings are. Otherwise the students'
-                // crates could be built into the same folder as the judges.
-                ("CARGO_TARGET_DIR".into(), self.target().into()),
-                ("CARGO_BUILD_BUILD_DIR".into(), self.target().into()),
-                ("CARGO_NET_OFFLINE".into(), "true".into()),
-                // Subjects print no backtraces. Debug data would slow down each copy and link.
-                ("CARGO_PROFILE_DEV_DEBUG".into(), "false".into()),
-                ("LC_ALL".into(), "C.UTF-8".into()),
-            ],
+            env,
             limits: ResourceLimits {
                 cpu_seconds: limit.map_or(0, |time| time.as_secs()),
                 ..BUILDING
             },
         };
-        let mut command = self.sandbox.command(&room, &self.sysroot.join("bin/cargo"));
+        let mut command = self.sandbox.command(&room, &tools::cargo(&self.sysroot));
         command.args(["--locked", "--offline"]);
         profile::apply(&self.subject_profile(), &mut command);
         let wanted = Wanted {
@@ -427,14 +427,14 @@ fn output(command: &mut Command, folder: &Path) -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-/// Makes a folder of fetched sources readable for all users. A few packages were published with
-/// files that only their owner can read, and builds in the sandbox run as another user.
+/// Makes a folder readable for all users. The umask may have closed it, and a few packages were
+/// published with files that only their owner can read.
 fn open_to_all(folder: &Path) -> Result<()> {
     use std::os::unix::fs::PermissionsExt;
     if !folder.is_dir() {
         return Ok(());
     }
-    for entry in walkdir::WalkDir::new(folder).min_depth(1) {
+    for entry in walkdir::WalkDir::new(folder) {
         let entry = entry.with_context(|| format!("cannot list {}", folder.display()))?;
         let path = entry.path();
         let about = fs::symlink_metadata(path)?;

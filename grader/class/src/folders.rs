@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 
 use crate::gradebook::Gradebook;
-use crate::record;
+use crate::{record, regrade};
 
 /// The folder for scratch files, inside the folder that `--work` names.
 const SCRATCH: &str = "tinykv-class";
@@ -45,6 +45,7 @@ pub(crate) fn is_taken(path: &Path) -> bool {
 
 /// Checks that the reports for `book` would replace only earlier reports.
 pub(crate) fn check_report(out: &Path, book: &Gradebook) -> Result<()> {
+    regrade::check_readable(out)?;
     let mut names = Vec::new();
     // A folder can have records without saved decisions, if the instructor has removed those.
     let has_records = || record::load(out, |_| true).is_ok_and(|records| !records.is_empty());
@@ -121,10 +122,22 @@ pub(crate) fn scratch_in(work: &Path) -> PathBuf {
     work.join(SCRATCH)
 }
 
+/// Creates a folder, whose path is absolute, and its missing parents. The sandbox's user may pass
+/// through the new ones, whatever the umask is.
+pub(crate) fn make_passable(folder: &Path) -> std::io::Result<()> {
+    let missing = Vec::from_iter(folder.ancestors().take_while(|above| !is_taken(above)));
+    fs::create_dir_all(folder)?;
+    for new in missing {
+        let mode = new.metadata()?.permissions().mode();
+        fs::set_permissions(new, fs::Permissions::from_mode(mode | 0o011))?;
+    }
+    Ok(())
+}
+
 /// Creates a folder for scratch files. Other users may pass through it, but not list it.
 pub(crate) fn make_scratch(place: &Path) -> Result<()> {
     let make = || -> std::io::Result<()> {
-        fs::create_dir_all(place)?;
+        make_passable(place)?;
         fs::set_permissions(place, fs::Permissions::from_mode(0o711))?;
         // The sandbox's user must also pass through the folder for `--work`, which `mktemp` makes
         // private. That reveals nothing if the folder has no other entry.

@@ -5,9 +5,10 @@
 //! so they can be created again.
 
 use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use grader::grading::verdict::{Outcome, Status};
 use grader::model::private_files;
 use serde::{Deserialize, Serialize};
@@ -202,6 +203,28 @@ pub fn json(value: &impl Serialize) -> String {
     serde_json::to_string_pretty(value).unwrap_or_default() + "\n"
 }
 
+/// Reads a file that an earlier run may have written. Returns `None` if there is none.
+///
+/// # Errors
+/// The file cannot be read. It may well be sound, so nothing must replace it.
+pub(crate) fn read(path: &Path) -> Result<Option<Vec<u8>>> {
+    unless_missing(fs::read(path), path)
+}
+
+fn unless_missing<T>(read: io::Result<T>, path: &Path) -> Result<Option<T>> {
+    let path = path.display();
+    match read {
+        Ok(content) => Ok(Some(content)),
+        Err(e) if matches!(e.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(None),
+        Err(e) if e.kind() == ErrorKind::PermissionDenied => bail!(
+            "{path} cannot be read: {e}\n\
+             Such files are private to the user who wrote them. Run the command as that user, or \
+             ask them to share the whole folder with your group: chmod -R g+rwX FOLDER"
+        ),
+        Err(e) => bail!("{path} cannot be read: {e}"),
+    }
+}
+
 /// Writes a file atomically: it exists completely or not at all. It keeps its permissions. A new
 /// file or folder is private.
 ///
@@ -222,7 +245,7 @@ pub fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<()> {
         // Some file systems have no permissions.
         let _ = file.set_permissions(old.permissions());
     }
-    std::io::Write::write_all(&mut file, content.as_ref()).with_context(failed)?;
+    io::Write::write_all(&mut file, content.as_ref()).with_context(failed)?;
     std::fs::rename(&new, path).with_context(failed)
 }
 
@@ -231,21 +254,22 @@ pub fn score_file(out: &Path, id: &str) -> PathBuf {
     out.join("submissions").join(id).join("score.json")
 }
 
+/// Returns the names of the students' folders in a report folder.
+pub(crate) fn ids(out: &Path) -> Result<Vec<String>> {
+    let folder = out.join("submissions");
+    let entries = unless_missing(fs::read_dir(&folder), &folder)?.into_iter().flatten().flatten();
+    Ok(entries.filter_map(|entry| entry.file_name().into_string().ok()).collect())
+}
+
 /// Reads the records in a report folder.
 ///
 /// # Errors
 /// A record cannot be read.
 pub fn load(out: &Path, wanted: impl Fn(&str) -> bool) -> Result<Vec<Score>> {
-    let folder = out.join("submissions");
     let mut scores = Vec::new();
-    let Ok(entries) = fs::read_dir(&folder) else { return Ok(scores) };
-    for entry in entries.flatten() {
-        let Ok(id) = entry.file_name().into_string() else { continue };
-        let path = score_file(out, &id);
-        if !path.is_file() || !wanted(&id) {
-            continue;
-        }
-        let text = fs::read(&path).with_context(|| format!("{} cannot be read", path.display()))?;
+    for id in ids(out)?.iter().filter(|id| wanted(id)) {
+        let path = score_file(out, id);
+        let Some(text) = read(&path)? else { continue };
         let score: Score = serde_json::from_slice(&text)
             .with_context(|| format!("{} is not a record of this version", path.display()))?;
         scores.push(score);

@@ -16,6 +16,8 @@ use crate::text::{BOM, tame};
 
 /// The name of the file with the scores of the last reports.
 const PUBLISHED: &str = "published.json";
+/// The name of the table with all changes of scores.
+const CHANGES: &str = "changes.csv";
 /// The flag of a score whose verdicts do not apply.
 pub(crate) const STALE: &str =
     "it was graded under other conditions than the last run; grade the whole class again";
@@ -137,6 +139,11 @@ impl Published {
     }
 }
 
+/// Checks that the past of the scores can be read, so that a run does not begin it anew.
+pub(crate) fn check_readable(out: &Path) -> Result<()> {
+    [PUBLISHED, CHANGES].iter().try_for_each(|file| record::read(&out.join(file)).map(drop))
+}
+
 fn published(out: &Path) -> BTreeMap<String, Published> {
     let known = fs::read(out.join(PUBLISHED)).ok();
     known.and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
@@ -166,9 +173,9 @@ pub(crate) fn adopt(out: &Path) -> Result<()> {
 /// `changes.csv`. Returns them as lines for the terminal, in the column's points.
 pub(crate) fn log_changes(out: &Path, scores: &[Score], bases: &[Basis]) -> Result<String> {
     let mut known = published(out);
-    let log = out.join("changes.csv");
+    let log = out.join(CHANGES);
     let earlier =
-        fs::read(&log).unwrap_or_else(|_| format!("{BOM}student,before,after,why\n").into());
+        record::read(&log)?.unwrap_or_else(|| format!("{BOM}student,before,after,why\n").into());
     let (mut table, mut lines) = (csv::Writer::from_writer(earlier), String::new());
     for (score, basis) in scores.iter().zip(bases) {
         let now = Published::of(score, basis.clone());

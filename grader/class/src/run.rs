@@ -153,22 +153,32 @@ pub(crate) fn run_entries(
 /// Checks that a run keeps all hidden seeds of the `earlier` records. Without them, code that works
 /// only for the public seeds would gain points.
 pub(crate) fn check_seeds(plan: &Plan, earlier: &Gradebook) -> Result<()> {
-    let folders = fs::read_dir(plan.out.join("submissions")).into_iter().flatten().flatten();
-    let ids = folders.filter_map(|folder| folder.file_name().into_string().ok());
     // Records of removed entries stay on disk. Without saved decisions, no entry is listed.
-    for id in ids.filter(|id| earlier.entries.is_empty() || earlier.lists(id)) {
+    let is_listed = |id: &&String| earlier.entries.is_empty() || earlier.lists(id);
+    for id in record::ids(&plan.out)?.iter().filter(is_listed) {
+        let text = record::read(&score_file(&plan.out, id))?.unwrap_or_default();
         // A damaged record is graded again, so it must not stop the run here.
-        let text = fs::read(score_file(&plan.out, &id)).unwrap_or_default();
         let Ok(score) = serde_json::from_slice::<Score>(&text) else { continue };
         ensure!(
             score.conditions.hidden_seeds.iter().all(|seed| plan.hidden.contains(seed)),
             "the records in {} were graded with hidden seeds that this command lacks, so scores \
-             would change; repeat the --secret and --hidden, or the --hidden-seeds, of that run. \
-             To drop those seeds and grade everybody again, add --fresh",
-            plan.out.display()
+             would change; repeat the --secret and --hidden, or the --hidden-seeds, of that run\n\
+             {}\n\
+             To drop those seeds and grade everybody again, add --fresh.",
+            plan.out.display(),
+            way_to_old_seeds(&plan.out, id)
         );
     }
     Ok(())
+}
+
+/// Says where a record has its hidden seeds. It leaves them out, because students may see a log.
+fn way_to_old_seeds(out: &Path, id: &str) -> String {
+    format!(
+        "If that secret is lost or has changed, its seeds are under `hidden_seeds` in {}. Pass them \
+         with --hidden-seeds, in place of --secret.",
+        score_file(out, id).display()
+    )
 }
 
 /// Reweighs or flags the records with other conditions, which a partial run leaves behind. Returns

@@ -15,12 +15,13 @@ use std::fs;
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::PathBuf;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Error, Result, anyhow, bail};
 use grader::grading::cargo_build::Built;
 use grader::grading::report::progress::Progress;
 
-use super::{Base, Sources, Workshop};
+use super::{Base, Sources, Workshop, tools};
 use crate::files;
+use crate::sandbox::Kind;
 
 /// A warm folder that a class needs.
 struct Wanted<'a> {
@@ -101,20 +102,17 @@ impl Workshop {
                 .context("the target folder cannot be made")?,
         }
         let sources = self.ground(wanted.reference);
-        let compiled = self.whole(&self.ground(from.unwrap_or_default()));
-        files::lay(&self.course_folder(), &self.whole(&sources), &compiled)?;
+        self.lay(&sources, &self.ground(from.unwrap_or_default()))?;
         self.fetch()?;
         let mut programs = Vec::new();
         for packages in &wanted.builds {
-            let built = self.cargo(&sources, packages, progress)?;
+            let built = self.cargo(&sources, packages, progress).map_err(|e| self.advise(&e))?;
             for package in packages {
                 let folder = self.folder(package);
-                let Some(program) = built.test_program(&folder) else {
-                    bail!(
-                        "the course's own {package} does not build in the sandbox:\n{}",
-                        built.errors_for(&folder)
-                    );
-                };
+                let program = built.test_program(&folder).ok_or_else(|| {
+                    let errors = built.errors_for(&folder);
+                    self.advise(&anyhow!("the course's own {package} does not build:\n{errors}"))
+                })?;
                 programs.push(program.to_owned());
             }
         }
@@ -125,6 +123,22 @@ impl Workshop {
         }
         fs::rename(&target, self.warm_folder(wanted.reference))
             .context("cannot save the prebuilt target folder")
+    }
+
+    /// Adds the next step to a failed build of the course's own code.
+    fn advise(&self, error: &Error) -> Error {
+        let advice = match self.sandbox.kind {
+            Kind::None => "Check that `cargo grade` works in this clone, in the same terminal.",
+            Kind::Bwrap | Kind::Uid => tools::SANDBOX_ADVICE,
+        };
+        anyhow!("{}\n{advice}", format!("{error:#}").trim_end())
+    }
+
+    /// Writes the course folder, as [`files::lay`] does. The sandbox's user can read it, whatever the
+    /// umask is.
+    fn lay(&self, sources: &Sources, compiled: &Sources) -> Result<()> {
+        files::lay(&self.course_folder(), &self.whole(sources), &self.whole(compiled))?;
+        self.share(&self.course_folder())
     }
 
     /// Builds packages from these sources: one package on the reference's earlier ones, or all
@@ -154,7 +168,7 @@ impl Workshop {
                 mixed.insert(package.clone(), theirs.clone());
             }
         }
-        files::lay(&self.course_folder(), &self.whole(&mixed), &self.whole(&ground))?;
+        self.lay(&mixed, &ground)?;
         files::remove(&self.target())?;
         files::copy(&self.warm_folder(reference), &self.target(), self.sandbox.owner())?;
         self.cargo(&mixed, packages, progress)

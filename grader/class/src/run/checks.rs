@@ -53,8 +53,9 @@ pub(super) fn hide_control(plan: &Plan) -> Result<()> {
     if !file.exists() {
         return Ok(());
     }
-    fs::set_permissions(&file, fs::Permissions::from_mode(0o600))
-        .with_context(|| format!("{} cannot be made private; remove it", file.display()))
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).with_context(|| {
+        format!("{} cannot be made private; name a folder of your own with --work", file.display())
+    })
 }
 
 /// Grades the reference like a submission, and checks that it gets all points.

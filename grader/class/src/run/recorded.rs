@@ -9,7 +9,7 @@
 
 use anyhow::{Result, bail, ensure};
 
-use super::{Backend, Plan};
+use super::{Backend, Plan, way_to_old_seeds};
 use crate::gradebook::Gradebook;
 use crate::inbox::Entry;
 use crate::intake::Intake;
@@ -107,9 +107,14 @@ fn check_conditions(records: &[Score], tracks: &Tracks, plan: &Plan) -> Result<(
                 first.id
             );
         }
+        let other_options = format!(
+            "the records in {out} have other stages or hidden seeds; repeat the options with which they were graded"
+        );
+        let lacks_seeds = conditions.hidden_seeds.iter().any(|seed| !plan.hidden.contains(seed));
+        ensure!(!lacks_seeds, "{other_options}\n{}", way_to_old_seeds(&plan.out, id));
         ensure!(
             conditions.stages == stages && conditions.hidden_seeds == plan.hidden,
-            "the records in {out} have other stages or hidden seeds; repeat the options with which they were graded"
+            other_options
         );
         ensure!(
             *worth == points,

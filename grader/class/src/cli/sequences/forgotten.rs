@@ -6,6 +6,7 @@ use super::facts::inside;
 use super::folder::Folder;
 use super::instructor::class;
 use super::program::{Edition, Program};
+use crate::record::Score;
 
 const FULL: [&str; 2] = ["80.00"; 2];
 const BOS_FILE: &str = "download/bo/kv/src/lib.rs";
@@ -27,6 +28,23 @@ fn hidden_seeds_are_dropped_only_with_fresh() {
 
     graded.gives("--secret ./one --hidden 4", FULL).gives("--secret ./one --hidden 5", FULL);
     graded.gives("--fresh", FULL).gives("", FULL);
+}
+
+#[test]
+fn the_stop_for_a_changed_secret_leads_to_the_old_seeds() {
+    const RECORD: &str = "out/submissions/ada/score.json";
+    let program = Program::new();
+    let folder = Folder::new(&program).with("secret", "a long secret").without("download/bo/");
+    let folder = folder.with("export.csv", "username\nada\n").after("--secret ./secret");
+    let changed = folder.with("secret", "another secret");
+    for options in ["--secret ./secret", "--secret ./secret --no-grading"] {
+        let end = program.run(class(options), changed.files.clone()).end;
+        assert!(end.unwrap_err().contains(&format!("`hidden_seeds` in ./{RECORD}")));
+    }
+    let record: Score = serde_json::from_slice(&changed.files[RECORD]).unwrap();
+    let seeds = Vec::from_iter(record.conditions.hidden_seeds.iter().map(u64::to_string));
+    let said = changed.output(&format!("--hidden-seeds {}", seeds.join(",")));
+    assert!(said.contains("0 of 1 records are new"), "{said}");
 }
 
 #[test]
