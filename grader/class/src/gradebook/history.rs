@@ -55,6 +55,11 @@ impl History {
         self.seen.as_ref()
     }
 
+    /// Returns true if a group's files have counted for the student, without a question.
+    pub(crate) fn has_group(&self) -> bool {
+        self.settled.as_ref().is_some_and(|then| !then.group.is_empty())
+    }
+
     /// Begins with the last report of an earlier release, for which all decisions count as made.
     pub(crate) fn adopt(&mut self, row: &Row<'_>, seen: Situation) {
         // If a row has replaced the mark, it is among `marks`. Otherwise, staff entered it later.

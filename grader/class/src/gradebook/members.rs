@@ -1,8 +1,11 @@
 //! Notices a student who is added to a group after a report has shown that group's work.
 //!
 //! The new member would get the points for work that others may have done alone. So the student
-//! needs review until a new or edited override answers that. Groups that are new as a whole need
-//! none, and neither do lab sections, whose members share no files and no points.
+//! needs review until a new or edited override answers that, or the roster has the former group
+//! again. Groups that are new as a whole need none, and neither do lab sections, whose members share
+//! no files and no points. For a student who has had another group's files, [`history`] asks instead.
+//!
+//! [`history`]: super::history
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +15,14 @@ use super::Gradebook;
 use super::manual::Directory;
 use super::plan::{Plan, Row};
 
+/// The groups of the last run, by their names in lower case.
+#[derive(Default)]
+struct LastGroups {
+    /// The group of each student, by the present id.
+    of_student: BTreeMap<String, String>,
+    with_work: BTreeSet<String>,
+}
+
 impl Gradebook {
     /// Compares the groups with those of the `earlier` run in the same report folder.
     pub(super) fn note_new_members(&mut self, earlier: &Gradebook) -> Result<()> {
@@ -19,32 +30,36 @@ impl Gradebook {
             return Ok(());
         }
         // Groups do not depend on the worth of the stages.
-        let Ok(before) = earlier.plan(0) else { return Ok(()) };
         let now = self.plan(0)?;
-        let directory = Directory::new(&self.entries, now.roster.as_ref());
+        let last = earlier.plan(0).map(|before| now.last_groups(&before)).unwrap_or_default();
 
-        let mut members = BTreeSet::new();
-        let mut groups_with_work = BTreeSet::new();
-        for old in before.rows.values() {
-            let Some(group) = before.group(old) else { continue };
-            let Some(entry) = self.successor(&directory, earlier, old.entry) else { continue };
-            members.insert(&entry.id);
-            if !old.entry.upload.is_empty() {
-                groups_with_work.insert(group);
+        let (mut groups, mut new_members) = (self.groups.clone(), self.new_members.clone());
+        for row in now.rows.values() {
+            let id = &row.entry.id;
+            let Some(group) = now.group(row) else {
+                new_members.remove(id);
+                groups.entry(id.clone()).or_default();
+                continue;
+            };
+            let last_group = last.of_student.get(id);
+            // Releases before 0.1.28 saved no groups. The last roster has them, or else this one.
+            let of_older_release = last_group.or(earlier.unlisted.get(id).map(|_| &group));
+            let usual =
+                groups.get(id).or(of_older_release.filter(|_| !new_members.contains_key(id)));
+            let is_usual = usual == Some(&group);
+            if is_usual || last_group.is_some_and(|last| *last != group) {
+                new_members.remove(id);
+            }
+            let is_asked_elsewhere = !row.entry.group.is_empty() && now.history(row).has_group();
+            let joins_work = row.gains_from_group() && last.with_work.contains(&group);
+            if joins_work && !is_usual && !is_asked_elsewhere {
+                groups.extend(usual.cloned().map(|usual| (id.clone(), usual)));
+                new_members.entry(id.clone()).or_insert_with(|| row.overrides());
+            } else if !new_members.contains_key(id) {
+                groups.insert(id.clone(), group);
             }
         }
-
-        let mut new_members = BTreeMap::new();
-        for row in now.rows.values().filter(|row| row.gains_from_group()) {
-            let (id, Some(group)) = (&row.entry.id, now.group(row)) else { continue };
-            let was_in_it =
-                now.history(row).seen().is_some_and(|seen| seen.group.to_lowercase() == group);
-            let is_back = was_in_it || earlier.unlisted.contains_key(id);
-            let is_new = groups_with_work.contains(&group) && !members.contains(id) && !is_back;
-            let overrides = self.new_members.get(id).cloned().or(is_new.then(|| row.overrides()));
-            new_members.extend(overrides.map(|overrides| (id.clone(), overrides)));
-        }
-        self.new_members = new_members;
+        (self.groups, self.new_members) = (groups, new_members);
         Ok(())
     }
 }
@@ -56,10 +71,27 @@ impl Plan<'_> {
             .filter(|name| !name.is_empty())
     }
 
+    fn last_groups(&self, before: &Plan<'_>) -> LastGroups {
+        let directory = Directory::new(&self.book.entries, self.roster.as_ref());
+        // The last export may have been that of another section.
+        let unlisted = before.book.unlisted.values().map(|typed| typed.entry.group.to_lowercase());
+        let mut last = LastGroups { with_work: unlisted.collect(), ..LastGroups::default() };
+        for old in before.rows.values() {
+            let Some(group) = before.group(old) else { continue };
+            let entry = self.book.successor(&directory, before.book, old.entry);
+            let Some(entry) = entry else { continue };
+            if !old.entry.upload.is_empty() {
+                last.with_work.insert(group.clone());
+            }
+            last.of_student.insert(entry.id.clone(), group);
+        }
+        last
+    }
+
     /// Returns the reason for a review if the student is a new member without a decision.
     pub(super) fn new_member(&self, row: &Row<'_>) -> Option<String> {
         let is_open = *self.book.new_members.get(&row.entry.id)? == row.overrides();
-        (is_open && !row.is_kept()).then(|| {
+        (is_open && row.gains_from_group() && !row.is_kept()).then(|| {
             "it was added to a group that already had work; correct the roster, or confirm the \
              change with a new or edited row for --override"
                 .to_owned()

@@ -149,6 +149,9 @@ pub(crate) struct Gradebook {
     /// The last typed cells and rows of the students that the present roster lacks, by id.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     unlisted: BTreeMap<String, Typed>,
+    /// Each student's last group that has raised no question, in lower case or empty, by id.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    groups: BTreeMap<String, String>,
     /// The students who were added to a group that already had work, by id. Each has the
     /// [overrides](plan::Row::overrides) of that run, which cannot have answered this change.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -204,21 +207,19 @@ impl Gradebook {
     /// Reads the decisions that are saved in a report folder, if there are any.
     pub(crate) fn load(out: &Path) -> Result<Self> {
         let path = out.join(FILE);
-        if !path.exists() {
-            return Ok(Gradebook::default());
-        }
-        let failed = || {
+        let Some(text) = record::read(&path)? else { return Ok(Gradebook::default()) };
+        let mut book: Gradebook = serde_json::from_slice(&text).with_context(|| {
             format!(
-                "{} cannot be read; remove it, and name the roster and overrides again",
+                "{} is damaged; restore a copy, or else remove it, and name the roster and the \
+                 tables of points again",
                 path.display()
             )
-        };
-        let text = fs::read(&path).with_context(failed)?;
-        let mut book: Gradebook = serde_json::from_slice(&text).with_context(failed)?;
+        })?;
         if book.rules.tables.is_empty() {
             book.rules.tables = manual::separate_exams(&mut book.rules.additions);
         }
-        let folder = out.canonicalize().with_context(failed)?;
+        let folder =
+            out.canonicalize().with_context(|| format!("{} cannot be read", out.display()))?;
         book.input_files().for_each(|file| file.enter(&folder));
         // Earlier releases saved neither turns nor situations.
         book.deal_turns();

@@ -196,8 +196,11 @@ impl<'a> Plan<'a> {
                 if let Some(late) = late.as_ref().and_then(|all| all.get(&*entry.id)) {
                     any_time |= entry.time.is_some() || !student.time.is_empty();
                     row.late_days = late.charged(student);
-                    row.doubts.extend(student.is_draft.then(|| DRAFT.into()));
-                    row.doubts.extend(late.doubt.clone());
+                    // An excused student's cell stays, whatever the answer is.
+                    if !row.is_excused {
+                        row.doubts.extend(student.is_draft.then(|| DRAFT.into()));
+                        row.doubts.extend(late.doubt.clone());
+                    }
                 }
             }
             self.rows.insert(&entry.id, row);

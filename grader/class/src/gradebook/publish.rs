@@ -89,6 +89,11 @@ impl Plan<'_> {
         {
             is_decided |= apply_word(row, numbers, &mut score, &mut private);
         }
+        if row.is_some_and(|row| row.is_excused && row.set.is_none()) {
+            // No answer could change the cell.
+            score.notes.append(&mut score.flags);
+            private.clear();
+        }
         let (history, changes) =
             row.map(|row| self.changes(row, record, numbers)).unwrap_or_default();
         // The reason for the review of a decision says how to end it.
@@ -190,8 +195,9 @@ impl Plan<'_> {
                 .push(format!("the instructor set the points to {points:.2}{scale}: {reason}"));
         }
         if score.result != GradingResult::Graded {
-            let needs_no_work = row.is_kept() && row.entry.upload.is_empty();
-            if !needs_no_work && !row.has_word(Word::Keep) {
+            // A submission that has fooled the judge needs a look, even if its student is excused.
+            let is_void = matches!(score.result, GradingResult::Void { .. });
+            if !row.is_kept() || is_void && !row.has_word(Word::Keep) {
                 return None;
             }
             // The cell stays, so nobody has to find a score.

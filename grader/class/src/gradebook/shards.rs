@@ -45,6 +45,7 @@ impl Gradebook {
         self.table_names.extend(other.table_names);
         self.departed.extend(other.departed);
         self.unlisted.extend(other.unlisted);
+        self.groups.extend(other.groups);
         self.new_members.extend(other.new_members);
         self.history.extend(other.history);
         self.entries.extend(other.entries);

@@ -92,8 +92,10 @@ impl Plan<'_> {
         let added: f64 = row.added.iter().map(|added| added.points).sum();
         let is_graded = work.sources.is_some() && record.result == GradingResult::Graded;
         let work = stale.filter(|_| !has_new_files).cloned().unwrap_or(work);
+        // The files of a group that is in question have not counted.
+        let has_no_group = row.entry.group.is_empty() || self.new_member(row).is_some();
         let group = match seen {
-            Some(seen) if row.entry.group.is_empty() => seen.group.clone(),
+            Some(seen) if has_no_group => seen.group.clone(),
             _ => row.entry.group.clone(),
         };
         Situation {

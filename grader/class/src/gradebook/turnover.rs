@@ -1,6 +1,6 @@
 //! Carries the saved decisions over to a new export, in which students have new names or have left.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 
@@ -20,9 +20,9 @@ impl Gradebook {
         for id in unlisted {
             let Some(entry) = now.renamed(&id) else { continue };
             self.turns.entry(entry.id.clone()).or_insert(earlier.turn(&id));
-            if let Some(history) = self.history.remove(&id) {
-                self.history.entry(entry.id.clone()).or_insert(history);
-            }
+            rename(&mut self.history, &id, &entry.id);
+            rename(&mut self.groups, &id, &entry.id);
+            rename(&mut self.new_members, &id, &entry.id);
         }
 
         // Without a key, a student who has left cannot be told from one with a new name.
@@ -68,5 +68,12 @@ impl Gradebook {
         let now = self.entries.iter().find(|entry| entry.id == before.id).or_else(namesake)?;
         // A student who has left the roster gets no number, even if the file has stayed.
         (now.row.is_some() || before.row.is_none()).then_some(now)
+    }
+}
+
+/// Moves a student's value to the new id, unless that has one.
+fn rename<T>(values: &mut BTreeMap<String, T>, old_id: &str, new_id: &str) {
+    if let Some(value) = values.remove(old_id) {
+        values.entry(new_id.to_owned()).or_insert(value);
     }
 }

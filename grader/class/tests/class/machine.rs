@@ -9,7 +9,7 @@ use grader::grading::verdict::Status;
 use sim_base::harness::{Program, Run, Show, Test, judged};
 use sim_base::seam::Protocol;
 
-use crate::support::{Class, Ran, can_make_rooms};
+use crate::support::{Class, LIB, Ran, can_make_rooms, whole};
 
 fn script(path: &Path, text: &str) {
     // Another thread may fork while the file is open, which would make it busy. So `install` copies it.
@@ -109,10 +109,7 @@ fn a_class_is_graded_after_its_program_was_replaced() {
         rm ../program
         echo 'another build' >../program
         exec /proc/self/fd/3 "$@""#;
-    let mut shell = std::process::Command::new("sh");
-    shell.args(["-ec", start_replaced]).arg(usual.get_program()).args(usual.get_args());
-    shell.envs(usual.get_envs().filter_map(|(name, value)| Some((name, value?))));
-    Ran::of(shell.current_dir(class.path("course"))).ends(0).says("ann  10.00 of 10");
+    Ran::of(&mut in_shell(start_replaced, &usual)).ends(0).says("ann  10.00 of 10");
 }
 
 #[test]
@@ -141,6 +138,81 @@ fn a_refusal_by_apparmor_shows_the_profile_of_the_manual() {
     }
 }
 
+/// Returns a shell that starts `command` as `"$0" "$@"`, in its folder and with its variables.
+fn in_shell(code: &str, command: &std::process::Command) -> std::process::Command {
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-ec", code]).arg(command.get_program()).args(command.get_args());
+    shell.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    shell.current_dir(command.get_current_dir().unwrap());
+    shell
+}
+
+#[test]
+fn without_a_sandbox_the_users_own_linker_builds_the_submissions() {
+    let class = Class::new();
+    class.hand_in("ann", &class.with_get("// mine"));
+    // Like a compiler of a cluster's module, it needs a variable of the user's.
+    script(&class.path("bin/cc"), "echo \"$@\" >>\"$LINKS\"\nPATH=$USUAL_PATH exec cc \"$@\"");
+    let tools = r#"export USUAL_PATH="$PATH" LINKS="$PWD/../links" PATH="$PWD/../bin:$PATH"; exec "$0" "$@""#;
+    let grade = class.command(&["../in", "--out", "../out", "--no-sandbox"]);
+    Ran::of(&mut in_shell(tools, &grade)).ends(0).says("ann  10.00 of 10");
+    assert!(class.read("links").contains("grade/class/target/"));
+}
+
+#[test]
+fn a_sandbox_without_a_linker_names_the_remedy_and_needs_no_other_program() {
+    let Some(_alone) = can_make_rooms() else { return };
+    let class = Class::new();
+    class.write("in/ann.zip", "");
+    let bare = r#"
+        case "$*" in
+        */bin/true*) exit 1 ;;
+        *bin/cargo*) echo 'error: linker `cc` not found' >&2; exit 101 ;;
+        esac"#;
+    let ran = grade_with(&class, bare, &[]);
+    ran.ends(2).complains("linker `cc` not found").complains("/usr/bin/cc").complains("sandbox.md");
+}
+
+#[test]
+fn a_strict_umask_stops_no_run() {
+    let Some(_alone) = can_make_rooms() else { return };
+    for umask in ["027", "077"] {
+        let class = Class::new();
+        let mut files = class.with_get("// mine");
+        files.insert("kv/src/new/module.rs".into(), Vec::new());
+        files.get_mut(LIB).unwrap().extend(b"mod new { mod module; }\n");
+        class.hand_in("ann", &files);
+        let grade = class.command(&["../in", "--out", "../out", "--sandbox", "bwrap"]);
+        let mut shell = in_shell(&format!("umask {umask}; exec \"$0\" \"$@\""), &grade);
+        Ran::of(&mut shell).ends(0).says("ann  10.00 of 10");
+    }
+}
+
+#[test]
+fn only_a_damaged_file_is_to_be_removed_and_an_unreadable_one_is_never_replaced() {
+    let Some(_alone) = can_make_rooms() else { return };
+    let class = Class::new();
+    class.write("in/ann.zip", "");
+    let grade = class.command(&["../in", "--out", "../out", "--no-sandbox"]);
+    // Without its capabilities, root obeys the modes, too.
+    let as_assistant = r#"exec bwrap --dev-bind / / --cap-drop ALL "$0" "$@""#;
+    class.grade(&["--no-sandbox"]).ends(1);
+    let before = whole(&class.path("out"));
+    let files = ["gradebook.json", "published.json", "changes.csv", "submissions/ann/score.json"];
+    for file in files.into_iter().chain(["submissions", ""]) {
+        let path = class.path("out").join(file);
+        let usual = path.metadata().unwrap().permissions();
+        fs::set_permissions(&path, PermissionsExt::from_mode(0o000)).unwrap();
+        let ran = Ran::of(&mut in_shell(as_assistant, &grade));
+        fs::set_permissions(&path, usual).unwrap();
+        ran.ends(2).complains("cannot be read").complains("chmod -R g+rwX");
+        assert!(!ran.err.contains("move"), "{file}: {}", ran.err);
+        assert!(whole(&class.path("out")) == before, "{file}");
+    }
+    class.write("out/gradebook.json", "{");
+    class.grade(&["--no-sandbox"]).ends(2).complains("is damaged").complains("remove it");
+}
+
 /// A separate user id, so that the neighbour does not disturb other tests.
 const USER: u32 = class::sandbox::NOBODY - 2;
 /// The instructor, who owns the folder that the container mounts.
@@ -164,7 +236,7 @@ fn the_container_command_works_as_printed_next_to_a_busy_neighbour() {
     let printed = MANUAL.split_once("docker run ").unwrap().1.split_once("```").unwrap().0;
     let (printed, second) = printed.split_once("docker run ").unwrap();
     let (options, arguments) = printed.split_once("cargo grade class").unwrap();
-    let grade = format!("/grade-class --uid {USER} {arguments}");
+    let grade = format!("umask 077; /grade-class --uid {USER} {arguments}");
     let sysroot = Command::new("rustc").args(["--print", "sysroot"]).output().unwrap().stdout;
     let run = |options: &str, command: &str| {
         let mut bwrap = Command::new("bwrap");

@@ -80,3 +80,32 @@ fn a_report_folder_of_0_1_26_keeps_its_roster_and_its_points_by_hand() {
     class.replace("added.csv", "ada,18", "ada,19");
     grade().ends(2).complains("added.csv has changed");
 }
+
+/// Ada is late, Bo's score is accepted, and Di is excused. Cy's team has no work. Flo was added to
+/// Ed's team, and that review is open.
+#[test]
+fn a_report_folder_of_0_1_27_keeps_its_scores_and_its_open_reviews() {
+    let class = Class::new();
+    copy_sample(&class, "0.1.27");
+    std::fs::rename(class.path("report"), class.path("out")).unwrap();
+    let full = tree::text(&class.solution(), LIB).unwrap().to_owned();
+    let partial = full.replace("self.pairs.keys().cloned().collect::<Vec<String>>()", "Vec::new()");
+    for (name, source) in [
+        ("ada_LATE_11_901_work", &*full),
+        ("bo_12_902_work", "fn unfinished(\n"),
+        ("di_14_904_work", &partial),
+        ("red", &full),
+    ] {
+        class.write(&format!("in/{name}/{LIB}"), source);
+    }
+    let changes = class.read("out/changes.csv");
+    let grade =
+        |more: &[&str]| class.grade(&[&["--no-sandbox", "--hidden-seeds", "91,17"], more].concat());
+    grade(&[]).ends(1).says("review: Flo (flo): it was added to a group");
+    assert_eq!(marks(&class), ["100", "90.00", "10.00", "", "EX", "95.00", ""]);
+    assert_eq!(class.read("out/changes.csv"), changes);
+
+    class.replace("export.csv", "blue", "red");
+    grade(&["--roster", "../export.csv"]).ends(1).says("review: Cy (cy): it was added to a group");
+    assert_eq!(marks(&class), ["100", "90.00", "10.00", "", "EX", "95.00", ""]);
+}

@@ -81,6 +81,14 @@ impl<'a> Folder<'a> {
         self.program.run((self.command)(options), self.files.clone()).said
     }
 
+    /// Runs the command, and returns the folder after that.
+    pub(crate) fn after(&self, options: &str) -> Self {
+        let ran = self.program.run((self.command)(options), self.files.clone());
+        let mut folder = self.clone();
+        folder.files.extend(inside("out", &ran.out));
+        folder
+    }
+
     /// Runs the command, and checks the cells of Ada and Bo. Returns the folder after that.
     #[track_caller]
     pub(crate) fn gives(&self, options: &str, cells: [&str; 2]) -> Self {

@@ -256,6 +256,23 @@ fn a_cell_that_stays_needs_no_submission() {
 }
 
 #[test]
+fn the_work_of_an_excused_student_needs_review_only_when_the_excuse_ends() {
+    const SOURCE: &str = "download/bo/kv/src/lib.rs";
+    let program = Program::new();
+    let excused = Folder::new(&program).with_canvas("", "EX");
+    let graded = excused.gives("", ["80.00", "EX"]);
+    graded.with_late_file().gives("--no-grading", ["80.00", "EX"]);
+    for folder in [
+        excused.with_late_file(),
+        excused.with(SOURCE, "// Broken\n"),
+        excused.without("download/bo/").with("download/bo.zip", "not a zip"),
+    ] {
+        folder.gives("", ["80.00", "EX"]).with_canvas("", "").gives("", ["80.00", ""]);
+    }
+    excused.with_canvas(",late days", "EX,12").gives("", ["80.00", "EX"]);
+}
+
+#[test]
 fn an_assignment_may_get_a_new_name_if_it_keeps_its_id() {
     let program = Program::new();
     let canvas = |title: &str| format!("Student,ID,SIS Login ID,{title}\n,11,ada,\n,12,bo,\n");

@@ -12,7 +12,7 @@
 //! The [`program`] is the real one, from its command line to its files. Only the builds and the
 //! tests of submissions are replaced. Each command runs in a new place, so every step also moves
 //! the assignment's folder. [`falls`], [`forgotten`], [`guards`], [`messages`], [`platforms`],
-//! [`shards`] and [`releases`] test single cases that the model has no facts for.
+//! [`shards`], [`teams`] and [`releases`] test single cases that the model has no facts for.
 
 mod advice;
 mod facts;
@@ -27,6 +27,7 @@ mod platforms;
 mod program;
 mod releases;
 mod shards;
+mod teams;
 
 use std::thread;
 
