@@ -12,10 +12,11 @@
 //! [`Exam::run`] takes these steps:
 //!
 //! 1. [`secret`] gives each sheet a seed.
-//! 2. [`order`] has the pages drawn.
+//! 2. [`order`] has the pages drawn. A new exam avoids the questions of its [`neighbours`].
 //! 3. A first command saves them. A repeated one compares them with the folder's pages first.
 //! 4. With a roster, a blank table of points is added, unless the folder has one.
 
+mod neighbours;
 mod order;
 mod printed;
 mod repeat;
@@ -35,6 +36,7 @@ use crate::folders::is_taken;
 use crate::gradebook::blank_table;
 use crate::roster::sheet::Sheet;
 use crate::roster::{Roster, columns};
+use neighbours::Neighbours;
 use order::Order;
 use printed::{KEYS, Options, Page, Pages, Paper, Record, SHEETS};
 use repeat::Changes;
@@ -82,7 +84,9 @@ impl Exam {
         let roster = self.roster.as_deref().map(read_roster).transpose()?;
         let secret = Secret::open(&self.folder)?;
         let first = Record::read(&self.folder)?;
-        let options = self.options(stages, first.as_ref());
+        let neighbours =
+            if first.is_none() { Neighbours::of(&self.folder) } else { Neighbours::default() };
+        let options = self.options(stages, first.as_ref(), &neighbours);
         let versions = self.versions(first.as_ref())?;
         let students = match &roster {
             Some(roster) => secret.seed_students(roster)?,
@@ -103,7 +107,10 @@ impl Exam {
         let now = Record::new(course.version.clone(), options, versions, pages.sheets.papers());
         match first {
             Some(first) => self.extend(first, now, pages)?,
-            None => self.save(&now, &pages)?,
+            None => {
+                self.save(&now, &pages)?;
+                say(&neighbours.describe(&now));
+            }
         }
 
         self.say_next_steps();
@@ -134,11 +141,16 @@ impl Exam {
     }
 
     /// Returns the options of this command. The `first` run supplies those that it leaves out.
-    fn options(&self, stages: Vec<String>, first: Option<&Record>) -> Options {
+    fn options(
+        &self,
+        stages: Vec<String>,
+        first: Option<&Record>,
+        neighbours: &Neighbours,
+    ) -> Options {
         let mut options = match first {
             Some(first) if self.stages.is_empty() => first.options.clone(),
-            Some(first) => Options { stages, each: first.options.each },
-            None => Options { stages, each: 1 },
+            Some(first) => Options { stages, ..first.options.clone() },
+            None => Options { stages, each: 1, avoided: Vec::from_iter(neighbours.titles.clone()) },
         };
         if let Some(each) = self.each {
             options.each = usize::from(each);

@@ -44,6 +44,9 @@ struct Order {
     each: usize,
     /// Chooses what all sheets have in common, such as the case of each question.
     exam_seed: u64,
+    /// The titles of the changes that other exams have asked about.
+    #[serde(default)]
+    avoided: Vec<String>,
     /// One for each sheet.
     students: Vec<Student>,
     /// True if the sheets are versions, on which the students write their names.
@@ -184,7 +187,8 @@ impl Order {
         };
         let questions: Vec<Question> = reference::ask(program, &serde_json::to_value(wanted)?)?;
         let points = questions.iter().map(|question| question.worth.points).sum();
-        let changes = pool.choose(&self.stages, self.exam_seed, changes::count(points, self.each));
+        let count = changes::count(points, self.each);
+        let changes = pool.choose(&self.stages, self.exam_seed, count, &self.avoided);
         ensure!(
             !questions.is_empty() || !changes.is_empty(),
             "there are no questions about {}; docs/src/exams.md lists the stages that have some",

@@ -39,6 +39,10 @@ pub(super) struct Options {
     pub stages: Vec<String>,
     /// The number of questions of each kind.
     pub each: usize,
+    /// The titles of the questions "What breaks?" that the exams beside this one had when it was
+    /// made.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub avoided: Vec<String>,
 }
 
 /// How an exam was made.
@@ -148,10 +152,9 @@ impl Record {
     /// Reads the record of a folder. Returns `None` if the folder has made no sheets yet.
     pub(crate) fn read(folder: &Path) -> Result<Option<Self>> {
         let path = folder.join(RECORD);
-        if path.exists() {
-            let failed = || format!("{} cannot be read; restore it", path.display());
-            let bytes = fs::read(&path).with_context(failed)?;
-            return serde_json::from_slice(&bytes).with_context(failed);
+        if let Some(bytes) = record::read(&path)? {
+            return serde_json::from_slice(&bytes)
+                .with_context(|| format!("{} is damaged; restore it", path.display()));
         }
         for file in [KEYS, SHEETS] {
             if let Some(page) = Page::read(&folder.join(file))? {
@@ -173,7 +176,7 @@ impl Record {
         stages.dedup();
         // Each kind has the same number of questions, so the first one tells it.
         let each = titles.iter().filter(|title| Some(*title) == titles.first()).count();
-        let options = Options { stages, each };
+        let options = Options { stages, each, avoided: Vec::new() };
         Record {
             release: FORMER_RELEASE.into(),
             options,
@@ -182,6 +185,11 @@ impl Record {
             changes: Vec::new(),
             sheets: Vec::new(),
         }
+    }
+
+    /// Returns the titles of the questions "What breaks?".
+    pub(crate) fn change_titles(&self) -> impl Iterator<Item = &String> {
+        self.changes.iter().map(|change| &change.question.title)
     }
 
     pub(crate) fn write(&self, folder: &Path) -> Result<()> {

@@ -2,6 +2,7 @@
 //!
 //! `grader/play/tests/play/exam.rs` checks the questions.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
@@ -140,6 +141,53 @@ fn a_folder_of_version_0_1_26_gets_a_late_students_sheet() {
         assert_eq!(now[..2], then);
     }
     assert_eq!(class.read("exam/points.csv"), points);
+}
+
+/// Returns the titles of an exam's questions "What breaks?".
+fn changes(class: &Class, folder: &str) -> BTreeSet<String> {
+    let sheet = papers(class, &format!("{folder}/sheets.html")).remove(0);
+    let title = |change: &Value| change["question"]["title"].as_str().unwrap().to_owned();
+    sheet["changes"].as_array().unwrap().iter().map(title).collect()
+}
+
+#[test]
+fn a_folder_of_version_0_1_27_keeps_its_questions_beside_an_exam_that_has_them_too() {
+    let class = Class::new();
+    crate::releases::copy_sample(&class, "0.1.27");
+    class.write("other/exam.json", class.read("exam/exam.json"));
+    let pages = || ["exam/sheets.html", "exam/keys.html"].map(|file| papers(&class, file));
+    let printed = pages();
+    assert!(!changes(&class, "exam").is_empty());
+    run_exam(&class, "exam", &["--versions", "3"]).ends(0).says("New sheets: Version C\n");
+    for (now, then) in pages().iter().zip(printed) {
+        assert_eq!(now[..2], then);
+    }
+}
+
+/// Project 1 has five such questions, and each quiz asks three.
+#[test]
+fn a_new_exam_avoids_the_questions_beside_it_and_keeps_that_choice() {
+    let class = Class::new();
+    let quiz = |folder| run_exam(&class, folder, &["--stages", "1"]);
+    assert!(!quiz("first").ends(0).out.contains("repeats"));
+    class.write("damaged/exam.json", "{");
+    let ran = quiz("second");
+    let repeated = &changes(&class, "first") & &changes(&class, "second");
+    let [title] = Vec::from_iter(&repeated)[..] else { panic!("{repeated:?}") };
+    ran.ends(0).says(&format!("beside those of first, so this exam repeats: {title:?}\n"));
+    ran.says("damaged/exam.json cannot be read");
+
+    let ran = run_exam(&class, "third", &["--stages", "1,2ab"]);
+    ran.ends(0).says("repeats no question of the exams beside it: first, second\n");
+    let asked = &changes(&class, "first") | &changes(&class, "second");
+    assert!(changes(&class, "third").is_disjoint(&asked));
+
+    let before = ["first", "second"].map(|folder| whole(&class.path(folder)));
+    quiz("first").ends(0);
+    assert!(whole(&class.path("first")) == before[0]);
+    fs::remove_dir_all(class.path("first")).unwrap();
+    quiz("second").ends(0);
+    assert!(whole(&class.path("second")) == before[1]);
 }
 
 #[test]
@@ -346,12 +394,16 @@ fn the_semesters_columns_have_the_points_of_its_exams() {
     for command in commands {
         let words: Vec<&str> = command.split(' ').chain(["--versions", "1"]).collect();
         run_exam(&class, words[0], &words[1..]).ends(0);
+        let once = whole(&class.path(words[0]));
+        run_exam(&class, words[0], &words[1..]).ends(0);
+        assert!(whole(&class.path(words[0])) == once, "a second {command} has changed the exam");
         let sheet = papers(&class, &format!("{}/sheets.html", words[0])).remove(0);
         let asked = ["questions", "changes"].map(|kind| sheet[kind].as_array().unwrap());
         let points =
             asked.into_iter().flatten().map(|one| one["worth"]["points"].as_u64().unwrap());
         maxima.push(points.sum::<u64>());
     }
+    assert!(changes(&class, "midterm").is_disjoint(&changes(&class, "final")));
     let [midterm, last] = maxima[..] else { panic!("the page has other exams: {maxima:?}") };
     for row in [format!("| Midterm | 8 | | {midterm} |"), format!("| Final | 15 | | {last} |")] {
         assert!(PAGE.contains(&row), "the page lacks {row}");

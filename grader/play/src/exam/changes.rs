@@ -127,7 +127,14 @@ impl Pool {
 
     /// Chooses `count` changes about these stages, or all if there are fewer. No stage means all
     /// stages. The projects take turns, so that a final exam does not ask only about one of them.
-    pub fn choose(&self, stages: &[String], exam_seed: u64, count: usize) -> Vec<Printed> {
+    /// A change with an `avoided` title is chosen only if no other one is left.
+    pub fn choose(
+        &self,
+        stages: &[String],
+        exam_seed: u64,
+        count: usize,
+        avoided: &[String],
+    ) -> Vec<Printed> {
         // A lot depends only on its name, so a new file leaves the order of the others as it is.
         let lot = |name: &str| Rng::fork(exam_seed, name).next_u64();
         let is_wanted = |change: &Change| stages.is_empty() || stages.contains(&change.stage);
@@ -137,8 +144,9 @@ impl Pool {
         let mut rounds = BTreeMap::new();
         let mut turns = BTreeMap::new();
         for (_, change) in wanted {
-            let round = rounds.entry(change.project()).or_insert(0);
-            turns.insert((*round, lot(change.project())), change);
+            let is_avoided = avoided.contains(&change.question.title);
+            let round = rounds.entry((is_avoided, change.project())).or_insert(0);
+            turns.insert((is_avoided, *round, lot(change.project())), change);
             *round += 1;
         }
 
@@ -240,7 +248,7 @@ mod tests {
 
     fn titles(stages: &[&str], seed: u64, count: usize) -> Vec<String> {
         let stages: Vec<String> = stages.iter().map(ToString::to_string).collect();
-        let chosen = pool().choose(&stages, seed, count);
+        let chosen = pool().choose(&stages, seed, count, &[]);
         chosen.into_iter().map(|change| change.question.title).collect()
     }
 
@@ -262,6 +270,18 @@ mod tests {
         let mut chosen = titles(&["2ab", "4a"], 7, 5);
         chosen.sort();
         assert_eq!(chosen, ["2ab-0", "2ab-1", "2ab-2"]);
+    }
+
+    #[test]
+    fn an_avoided_change_is_asked_only_if_no_other_is_left() {
+        for seed in 0..60 {
+            let avoided = titles(&["1", "2aa"], seed + 100, 5);
+            for (count, repeated) in [(3, 0), (7, 0), (9, 2), (12, 5)] {
+                let chosen = pool().choose(&[], seed, count, &avoided);
+                let again = chosen.iter().filter(|one| avoided.contains(&one.question.title));
+                assert_eq!((chosen.len(), again.count()), (count, repeated), "seed {seed}");
+            }
+        }
     }
 
     #[test]
