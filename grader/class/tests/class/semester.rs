@@ -1,6 +1,7 @@
 //! Runs the commands of the page "A semester" on the toy course, and tests what that page relies on.
 
 mod copies;
+mod twice;
 
 use std::fs;
 use std::io::Read;
@@ -263,10 +264,10 @@ fn the_commands_for_conversations_lead_to_the_upload() {
     }
 }
 
-#[test]
-fn two_shards_lead_to_the_report_of_a_single_run() {
-    let Some(_alone) = can_make_rooms() else { return };
-    let (page, class) = (Page::read(), semester());
+/// Makes the scripts of a cluster find the `cargo` of [`add_cluster_scripts`].
+const TO_SCRIPTS: &str = "chmod +x ../bin/cargo; PATH=$PWD/../bin:$PATH\n";
+
+fn add_cluster_scripts(class: &Class) {
     for script in ["slurm.sh", "shard.sh"] {
         let path = format!("grader/class/manifests/{script}");
         class.write(&format!("course/{path}"), clone().read(&path).unwrap());
@@ -276,13 +277,19 @@ fn two_shards_lead_to_the_report_of_a_single_run() {
     let cargo =
         format!("[ \"$1\" = grade ] || exec '{real}' \"$@\"\nshift 2\nexec \"$CLASS\" \"$@\"");
     class.write("bin/cargo", format!("#!/bin/sh\n{cargo}\n"));
-    let path = "chmod +x ../bin/cargo; PATH=$PWD/../bin:$PATH\n";
+}
+
+#[test]
+fn two_shards_lead_to_the_report_of_a_single_run() {
+    let Some(_alone) = can_make_rooms() else { return };
+    let (page, class) = (Page::read(), semester());
+    add_cluster_scripts(&class);
 
     let upload = [&CONVERSATIONS.concat(), page.add_conversations].concat();
     let single = [page.grade_with_conversations, &upload, "mv $A/report $A/single\n"].concat();
     let cluster = page.cluster.replace("partial", "partial --out-of 50 --conversations");
     let begin = [page.hand_out, page.begin, STUDENTS, EXPORT, LATE_DAYS, page.plan].concat();
-    follow(&class, &[&begin, &single, path, SLURM, &cluster, &upload]);
+    follow(&class, &[&begin, &single, TO_SCRIPTS, SLURM, &cluster, &upload]);
 
     assert_upload(&class, 1, ["95.00", "52.50"]);
     assert!(class.path("assignment-1/shards/2/class.csv").exists());
