@@ -67,7 +67,8 @@ pub fn functions(text: &str) -> Result<Vec<Function>, Unpaired> {
     let mut found = Vec::new();
     let starts: Vec<usize> =
         std::iter::once(0).chain(text.match_indices('\n').map(|(at, _)| at + 1)).collect();
-    let mut collector = Collector { text, starts: &starts, found: &mut found };
+    let last = (LineColumn { line: 1, column: 0 }, 0);
+    let mut collector = Collector { text, starts: &starts, last, found: &mut found };
     collector.items(&file.items);
     Ok(found)
 }
@@ -225,6 +226,8 @@ struct Collector<'a> {
     text: &'a str,
     /// The byte position at which each line starts.
     starts: &'a [usize],
+    /// The last place that was asked for, with its byte position.
+    last: (LineColumn, usize),
     found: &'a mut Vec<Function>,
 }
 
@@ -272,23 +275,32 @@ impl Collector<'_> {
             }
         }
         let open: Span = braces.open();
+        let body_start = self.byte(open.end());
+        let body_end = self.byte(braces.close().start());
         self.found.push(Function {
             path: if owner.is_empty() { name.to_string() } else { format!("{owner}::{name}") },
             open: open.start().line,
-            body: self.byte(open.end()),
+            body: body_start,
             close: braces.close().start().line,
-            end: self.byte(braces.close().start()),
+            end: body_end,
             parameters,
             returns_impl: matches!(&sig.output, ReturnType::Type(_, t) if matches!(**t, Type::ImplTrait(_))),
             is_const: sig.constness.is_some(),
         });
     }
 
-    fn byte(&self, at: LineColumn) -> usize {
-        let start = self.starts.get(at.line - 1).copied().unwrap_or(self.text.len());
-        let line = &self.text[start..];
+    /// Returns the byte position of a place, which must not be before the last one.
+    fn byte(&mut self, at: LineColumn) -> usize {
+        // One line may have thousands of functions, so the count goes on from the last place.
+        let (start, columns) = match self.last {
+            (last, byte) if last.line == at.line => (byte, at.column - last.column),
+            _ => (self.starts.get(at.line - 1).copied().unwrap_or(self.text.len()), at.column),
+        };
+        let rest = &self.text[start..];
         // The column counts characters, not bytes.
-        start + line.char_indices().nth(at.column).map_or(line.len(), |(byte, _)| byte)
+        let byte = start + rest.char_indices().nth(columns).map_or(rest.len(), |(byte, _)| byte);
+        self.last = (at, byte);
+        byte
     }
 }
 

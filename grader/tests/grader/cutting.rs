@@ -159,3 +159,12 @@ fn the_plain_reading_of_markers_never_fails() {
     let (inside, outside) = markers::inside_and_outside(text, &|id| id == "y");
     assert_eq!((inside, outside), (vec!["b"], vec!["a"]));
 }
+
+/// Counting the columns anew for each function would take many minutes.
+#[test]
+fn each_of_many_functions_in_one_line_has_its_body() {
+    let text = "fn f() { 'é' } ".repeat(40_000);
+    let found = functions(&text).unwrap();
+    assert_eq!(found.len(), 40_000);
+    assert!(found.iter().all(|function| text[function.body..function.end] == *" 'é' "));
+}

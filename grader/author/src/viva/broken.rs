@@ -26,8 +26,15 @@ pub(super) struct Places<'e, 'a> {
 }
 
 pub(super) fn conditions_of<'e, 'a>(exam: &'e Exam<'a>) -> Places<'e, 'a> {
-    let of = |own: &'e Own<'a>| conditions(exam.text(own), own).into_iter().map(move |c| (own, c));
-    Places { unused: exam.own.iter().flat_map(of).collect(), passing: BTreeMap::new() }
+    let mut by_file = BTreeMap::new();
+    let mut unused = Vec::new();
+    for own in &exam.own {
+        let all = by_file.entry(&own.file).or_insert_with(|| conditions(exam.text(own)));
+        let first = all.partition_point(|condition| condition.bytes.start < own.function.body);
+        let inside = all[first..].iter().take_while(|c| c.bytes.start < own.function.end);
+        unused.extend(inside.map(|condition| (own, condition.clone())));
+    }
+    Places { unused, passing: BTreeMap::new() }
 }
 
 pub(super) fn ask(
@@ -73,9 +80,9 @@ struct Condition {
     bytes: std::ops::Range<usize>,
 }
 
-fn conditions(text: &str, own: &Own<'_>) -> Vec<Condition> {
+/// Returns the conditions of a file, in the order of their first bytes.
+fn conditions(text: &str) -> Vec<Condition> {
     struct Finder<'a> {
-        own: &'a Own<'a>,
         text: &'a str,
         found: Vec<Condition>,
     }
@@ -83,18 +90,17 @@ fn conditions(text: &str, own: &Own<'_>) -> Vec<Condition> {
         fn visit_expr_if(&mut self, node: &'ast syn::ExprIf) {
             let span = node.cond.span();
             let line = span.start().line;
-            let inside = self.own.function.open <= line && line <= self.own.function.close;
             let bytes = span.byte_range();
             let source = self.text.get(bytes.clone()).unwrap_or_default();
             let has_pattern = source.split_whitespace().any(|word| word == "let");
-            if inside && !has_pattern && !source.is_empty() {
+            if !has_pattern && !source.is_empty() {
                 self.found.push(Condition { line, text: source.to_owned(), bytes });
             }
             syn::visit::visit_expr_if(self, node);
         }
     }
     let Ok(file) = syn::parse_file(text) else { return Vec::new() };
-    let mut finder = Finder { own, text, found: Vec::new() };
+    let mut finder = Finder { text, found: Vec::new() };
     finder.visit_file(&file);
     finder.found
 }

@@ -267,9 +267,11 @@ fn own<'a>(
     // On the blank-file track, the holes are only the entry points of the student's own design.
     let folder = track::OWN_SOURCES;
     if let Some(&Own { stage, hole, .. }) = own.iter().rfind(|own| own.file.starts_with(folder)) {
+        let mut known = BTreeSet::from_iter(
+            own.iter().map(|own| (own.file.clone(), own.function.path.clone())),
+        );
         for (file, function) in functions {
-            let is_new =
-                own.iter().all(|own| own.file != file || own.function.path != function.path);
+            let is_new = known.insert((file.clone(), function.path.clone()));
             if is_new && file.strip_prefix(folder).is_some_and(|rest| !rest.starts_with("given/")) {
                 own.push(Own { stage, hole, file, function });
             }

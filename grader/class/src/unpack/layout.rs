@@ -235,12 +235,16 @@ impl Layout {
         let (mut moved, mut doubts) = (Vec::new(), Vec::new());
         // For each folder of the submission, the folders of the course that its files went to.
         let mut targets = BTreeMap::<&str, BTreeSet<&str>>::new();
+        // Thousands of strays may be compared with one large file.
+        let mut has_work = BTreeMap::new();
         for Stray { path, content, place } in strays {
             let Some(place) = *place else { continue };
             let is_work = self.is_work(place, content);
             match found.sources.get(place) {
                 Some(there) if !is_work || there == content => continue,
-                Some(there) if self.is_work(place, there) => {
+                Some(there)
+                    if *has_work.entry(place).or_insert_with(|| self.is_work(place, there)) =>
+                {
                     doubts.push(format!("{path} was not used"));
                     continue;
                 }
@@ -249,6 +253,7 @@ impl Layout {
                 None => {}
             }
             found.sources.insert(place.to_owned(), content.clone());
+            has_work.insert(place, is_work);
             targets.entry(parts(path).0).or_default().insert(parts(place).0);
         }
         let (mut unknown, mut added) = (Vec::new(), 0);
