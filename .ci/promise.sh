@@ -89,15 +89,21 @@ solved_starter() { # solved_starter COMMIT FOLDER OPTION...: a release's starter
 
 promise.upgrades() { each_release upgrade; }
 upgrade() { # Solves the starter of a release, and upgrades it with that release's own grader.
-    local student=$logs/student-$1 last
+    local student=$logs/student-$1 last options=()
     last=$(releases | tail -n 1)
-    solved_starter "$1" "$student"
+    # The grader of 0.1.27 removes the guides, because today's starter has none.
+    [ "$1" != 9315f637 ] || options=(--guided)
+    solved_starter "$1" "$student" "${options[@]}"
     enter old "$student"
     cargo --quiet grade upgrade "$logs/starter" | tail -n 5
     enter new "$PWD"
     # The first command of the new grader completes the upgrade.
     cargo --quiet grade list 0 >/dev/null
     if grep -rn 'crate::hole(' project*; then fail 'the upgraded starter has open holes'; fi
+    if [ ${#options[@]} -gt 0 ]; then
+        grep -rq 'You will need' project4-txn/src || fail 'the guides have not come back'
+        cargo --quiet grade upgrade "$logs/starter" --dry-run | grep '^0 files to write'
+    fi
     # The solutions of 0.1.0 first need the renames in the changelog.
     [ "$1" != b1f549f ] || return 0
     cargo check --quiet --locked --all-targets --keep-going --message-format short 2>&1 | sed '/: warning: /d'

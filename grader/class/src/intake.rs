@@ -49,8 +49,8 @@ pub(crate) struct Accepted {
     pub flags: Vec<String>,
     /// The holes that came solved.
     pub solved: Solved,
-    /// True if a record has shown that the sources are of today's release now.
-    pub is_merged: bool,
+    /// The record of the student's starter.
+    pub record: Option<Base>,
 }
 
 impl Intake {
@@ -110,15 +110,23 @@ impl Intake {
         HandedIn::new(files.sources, &files.others).is_on_track
     }
 
-    /// Returns a record for merged sources. It names today's release, this track and the holes that
-    /// came `solved`, and has no text to merge again.
-    pub(crate) fn short_record(&self, solved: &Solved) -> Base {
+    /// Returns a record for merged sources, which has no text to merge again. It names today's
+    /// release, this track and the holes that came `solved`, and keeps the code of the student's
+    /// `record` that today's starter lacks.
+    pub(crate) fn short_record(&self, solved: &Solved, record: &Base) -> Base {
         let mut others = self.base.others.clone();
         others.retain(|path, _| path == track::FILE);
         let markers: String =
             solved.holes().map(|id| format!("// BEGIN SOLUTION {id}\n")).collect();
         let sources = (!solved.is_empty()).then(|| ("came-solved".to_owned(), markers));
-        Base { course: self.base.course.clone(), sources: BTreeMap::from_iter(sources), others }
+        let texts = self.release.recorded_code(record).into_iter().zip(1..);
+        let inherited = texts.map(|(text, number)| (format!("text-{number}"), text)).collect();
+        Base {
+            course: self.base.course.clone(),
+            sources: BTreeMap::from_iter(sources),
+            others,
+            inherited,
+        }
     }
 
     /// Reads an entry. The error is the reason for a refusal.
@@ -127,8 +135,7 @@ impl Intake {
         let mut work = HandedIn::new(sources, &others);
         let solved = Solved::in_submission(&work.sources, work.record.as_ref());
         let merge = work.upgrade(&self.release);
-        let is_merged = work.record.is_some() && merge.doubts.is_empty();
-        let mut found = Accepted { sources: work.sources, notes, flags, solved, is_merged };
+        let mut found = Accepted { sources: work.sources, notes, flags, solved, record: None };
         if let stages @ [_, ..] = &found.solved.among(&self.scored)[..] {
             found.flags.push(format!(
                 "{} came solved, from a checkpoint, so the points for that code are the instructor's decision",
@@ -149,7 +156,7 @@ impl Intake {
         for remark in found.notes.iter_mut().chain(&mut found.flags) {
             *remark = printable(remark);
         }
-        Ok(found)
+        Ok(Accepted { record: work.record, ..found })
     }
 
     fn note_missing(&self, found: &mut Accepted, base: &Base) {

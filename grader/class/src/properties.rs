@@ -40,7 +40,7 @@ proptest! {
         let new = "fn a() {\n    hole(\"1.a\", ())\n}\n";
         let starter = Files::from([("a.rs".into(), new.into())]);
         let sources = [("a.rs".into(), old.clone())].into();
-        let base = Base { course: String::new(), sources, others: [].into() };
+        let base = Base { sources, ..Base::default() };
         let mut merged = starter.clone();
         let is_kept = !keep_given_code(&mut merged, &base, &starter, &|_| true).is_empty();
         let text = std::str::from_utf8(&merged["a.rs"]).unwrap();

@@ -10,9 +10,6 @@ use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 use crate::model::{guides, track};
 
-/// The stages whose guides every starter shows.
-const GUIDED: [&str; 3] = ["0", "1", "2AA"];
-
 /// Attributes for cut code, whose imports and helpers may be unused. `grade tidy` removes them.
 pub const ALLOW: &str = "#![allow(dead_code, unused_imports)] // until the holes are written";
 
@@ -81,7 +78,7 @@ pub fn show_guides(
     is_guided: bool,
     is_cut: &dyn Fn(&str) -> bool,
 ) -> Result<()> {
-    for stage in course.stages.iter().filter(|s| is_guided || GUIDED.contains(&s.id.as_str())) {
+    for stage in course.stages.iter().filter(|s| is_guided || guides::are_in_every_starter(&s.id)) {
         for guide in guides::read(workspace, stage)? {
             if let Some(hole) = stage.holes.iter().find(|h| h.id == guide.hole && is_cut(&h.id)) {
                 guide.show_in(hole, files)?;

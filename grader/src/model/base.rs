@@ -19,7 +19,7 @@ use crate::model::workspace::Workspace;
 pub const BASE: &str = "grader/base.json";
 
 /// The files that were handed out.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Base {
     /// The version of the course.
     pub course: String,
@@ -27,6 +27,11 @@ pub struct Base {
     pub sources: BTreeMap<String, String>,
     /// The checksums (CRC-32) of all other files.
     pub others: BTreeMap<String, u32>,
+    /// The sources with more of the course's code than `sources` has, without the student's changes.
+    /// That is the code that an upgrade has kept from an earlier starter, and that of `take-raft`. A
+    /// search for copies must not take it for the student's.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub inherited: BTreeMap<String, String>,
 }
 
 /// A function whose body was cut out.
@@ -45,8 +50,7 @@ pub struct CutBody {
 impl Base {
     /// Creates the record of these files. `folders` are the folders of the student packages.
     pub fn of(course: &str, files: &Files, folders: &BTreeSet<String>) -> Self {
-        let mut base =
-            Base { course: course.to_owned(), sources: BTreeMap::new(), others: BTreeMap::new() };
+        let mut base = Base { course: course.to_owned(), ..Base::default() };
         for (path, content) in files {
             let source =
                 folders.iter().any(|folder| tree::is_source(path, &format!("{folder}/src/")));

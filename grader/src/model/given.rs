@@ -176,7 +176,7 @@ pub(super) fn merge(old: &str, mine: &str, new: &str) -> Option<String> {
 }
 
 /// Returns the lines that are not documentation.
-fn code(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn code(text: &str) -> impl Iterator<Item = &str> {
     text.lines().filter(|line| !line.trim_start().starts_with("///"))
 }
 

@@ -14,6 +14,7 @@
 //! The sources and the record may be hostile. The record only decides how the sources are merged with
 //! a starter, so a forged one cannot bring in a solution.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
@@ -80,6 +81,39 @@ impl Release {
             starter,
             moves,
         })
+    }
+
+    /// Merges sources that began with the starter of `record`. Returns the files with conflicts.
+    fn merge(&self, sources: &mut Files, record: &Base) -> Vec<String> {
+        let mut conflicts = given::upgrade(sources, record, &self.starter);
+        let moved = self.moves.follow(sources, record, &self.starter);
+        conflicts.extend(moved.into_iter().filter(|file| !file.is_merged).map(|file| file.from));
+        releases::keep_given_code(sources, record, &self.starter, &|_| true);
+        conflicts
+    }
+
+    /// Returns the merged sources of a student who has the starter of `record` and has written
+    /// nothing, as far as they have other code than this release's starter.
+    pub(crate) fn inherited(&self, record: &Base) -> BTreeMap<String, String> {
+        let texts = record.sources.iter().chain(&record.inherited);
+        let mut sources = texts.map(|(path, text)| (path.clone(), text.clone().into())).collect();
+        self.merge(&mut sources, record);
+        let text =
+            |(path, content): (String, Vec<u8>)| Some((path, String::from_utf8(content).ok()?));
+        sources.into_iter().filter_map(text).filter(|(path, text)| self.lacks(path, text)).collect()
+    }
+
+    /// Returns the texts with code that `record` says was handed out, and that this release's starter
+    /// lacks. They are there before and after the merge, which may fail or join lines anew.
+    pub fn recorded_code(&self, record: &Base) -> BTreeSet<String> {
+        let texts = record.sources.iter().chain(&record.inherited);
+        let unmerged = texts.filter(|(path, text)| self.lacks(path, text));
+        unmerged.map(|(_, text)| text.clone()).chain(self.inherited(record).into_values()).collect()
+    }
+
+    /// Returns true unless the starter has this source, apart from its documentation.
+    fn lacks(&self, path: &str, text: &str) -> bool {
+        !tree::text(&self.starter, path).is_ok_and(|ours| given::code(ours).eq(given::code(text)))
     }
 }
 
@@ -152,7 +186,7 @@ impl HandedIn {
                 }
                 let content = given::plain(&content);
                 for other in included::by(&path, &content) {
-                    if included::counts(&other, &folder) {
+                    if included::counts(&other, &folder) && !sources.contains_key(&other) {
                         sources.extend(small_file(root, &other, MAX_SOURCE_BYTES));
                     }
                 }
@@ -190,10 +224,7 @@ impl HandedIn {
         };
 
         // An instructor may also correct the starter without changing its version.
-        let mut conflicts = given::upgrade(&mut self.sources, record, &today.starter);
-        let moved = today.moves.follow(&mut self.sources, record, &today.starter);
-        conflicts.extend(moved.into_iter().filter(|file| !file.is_merged).map(|file| file.from));
-        releases::keep_given_code(&mut self.sources, record, &today.starter, &|_| true);
+        let conflicts = today.merge(&mut self.sources, record);
         if !conflicts.is_empty() {
             let files = some(&conflicts);
             let doubt =

@@ -7,7 +7,7 @@
 
 use anyhow::{Context, Result, ensure};
 
-use crate::model::base::Base;
+use crate::model::base::{BASE, Base};
 use crate::model::course::Course;
 use crate::model::cut::{self, Cut};
 use crate::model::markers;
@@ -35,6 +35,7 @@ pub(crate) fn take(workspace: &Workspace, source: &Workspace) -> Result<String> 
         base.course
     );
     let has_hole = |text: &str| holes::calls(text).iter().any(|(id, _)| track::replaces(id));
+    let mut record = base.clone();
     let (mut changed, mut replaced) = (Files::new(), Files::new());
     for (path, old) in &base.sources {
         if !path.starts_with(track::CORE_SOURCES) || !has_hole(old) {
@@ -51,6 +52,7 @@ pub(crate) fn take(workspace: &Workspace, source: &Workspace) -> Result<String> 
             replaced.insert(path.clone(), mine.clone().into());
             solved::with_later_work(&solved, &mine)
         });
+        record.inherited.insert(path.clone(), solved);
         if merged != mine {
             changed.insert(path.clone(), merged.into());
         }
@@ -65,6 +67,7 @@ pub(crate) fn take(workspace: &Workspace, source: &Workspace) -> Result<String> 
         let folder = solved::keep_copies(workspace, replaced, &mut changed);
         copies = format!("You had changed holes in {files}. Your versions are in {folder}.\n");
     }
+    changed.insert(BASE.into(), record.json().into());
     tree::write(&workspace.root, &workspace.keep_line_ends(changed))?;
     Ok(format!(
         "The course's Raft is now in {} ({files}). Your own Raft keeps its points, and still drives the store of project 2.\n{copies}Next: read \"From the small Raft to the full core\" in docs/src/own-raft.md, then run cargo grade 3a.\n",

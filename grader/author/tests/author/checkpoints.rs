@@ -108,7 +108,7 @@ fn a_checkpoints_file_that_cannot_be_merged_stays_and_is_named() {
     ];
     for (original, newer) in cases {
         let sources = [(STORE.to_owned(), original)].into();
-        let older = Base { course: "0.0.1".into(), sources, others: [].into() };
+        let older = Base { course: "0.0.1".into(), sources, ..Base::default() };
         let mut sources = as_files(&older);
         let conflicts =
             given::upgrade(&mut sources, &older, &[(STORE.into(), newer.into())].into());

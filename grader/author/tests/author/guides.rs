@@ -1,6 +1,12 @@
 //! Tests the guides: where a starter shows them, and how a student asks for them.
 
+use grader::model::base::BASE;
+use grader::model::tree::{self, Files};
+
+use crate::real::{LargeCopy, trees, written};
 use crate::support::Course;
+
+const LIB: &str = "kv/src/lib.rs";
 
 const GUIDES: [(&str, &str); 2] = [
     (
@@ -68,4 +74,45 @@ fn the_reference_documents_contracts_and_not_help() {
         let text = workspace.read(&hole.file).unwrap();
         assert!(!text.contains("You will need"), "{}: move the help to grader/guides", hole.file);
     }
+}
+
+/// Returns the sources and the record of a workspace.
+fn with_record(course: &Course) -> Files {
+    let mut files = tree::read_course(&course.root).unwrap();
+    files.retain(|path, _| path.starts_with("project") || path == BASE);
+    files
+}
+
+#[test]
+fn a_plain_starter_leaves_a_guided_one_of_the_real_course_as_it_is() {
+    for (name, (reference, plain)) in [("holes", &trees().holes), ("track", &trees().track)] {
+        let plain = written(&format!("guides-{name}-plain"), plain);
+        let guided = LargeCopy::empty(&format!("guides-{name}"));
+        let clone = Course { root: trees().holes.0.root.clone() };
+        let mut handout = vec!["handout", guided.path(), "--guided"];
+        handout.extend(grader::model::track::is_on(reference).then_some("--own-raft"));
+        clone.grade(&handout).ends(0);
+        let before = with_record(&guided);
+        assert!(before != with_record(&plain));
+        guided.grade(&["upgrade", plain.path()]).ends(0).says("0 files to write");
+        assert!(with_record(&guided) == before, "{name}");
+    }
+}
+
+#[test]
+fn an_upgrade_brings_new_guides_only_to_a_guided_workspace() {
+    let newer = starter("guides-newer", &[]);
+    newer.replace("grader/guides/2B.toml", "an iterator", "the keys");
+    let guided = starter("guides-upgraded", &["--guided"]);
+    guided.replace(LIB, "crate::hole(\"2.scan\", (self,))", "Vec::new()");
+    guided.grade(&["upgrade", newer.path()]).ends(0).omits("They are back");
+    for file in [LIB, BASE] {
+        let text = guided.read(file);
+        assert!(text.contains("need the keys") && !text.contains("an iterator"), "{text}");
+    }
+    assert!(guided.read(LIB).contains("Vec::new()"));
+
+    let plain = starter("guides-stays-plain", &[]);
+    plain.grade(&["upgrade", newer.path()]).ends(0);
+    assert_eq!([plain.read(LIB), plain.read(BASE)], [newer.read(LIB), newer.read(BASE)]);
 }

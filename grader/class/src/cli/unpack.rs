@@ -51,10 +51,11 @@ pub(super) fn run(
         .flat_map(|(intake, (_, entries))| entries.iter().map(move |entry| (intake, entry)))
     {
         let (sources, flags) = match intake.read(entry) {
-            Ok(Accepted { mut sources, flags, solved, is_merged, .. }) => {
+            Ok(Accepted { mut sources, flags, solved, record, .. }) => {
                 // `similar` warns of work without a record.
-                if is_merged {
-                    sources.insert(BASE.into(), intake.short_record(&solved).json().into());
+                if let Some(record) = record {
+                    sources
+                        .insert(BASE.into(), intake.short_record(&solved, &record).json().into());
                 }
                 (sources, flags)
             }

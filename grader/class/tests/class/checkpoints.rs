@@ -80,3 +80,18 @@ fn a_solved_stage_that_is_not_graded_needs_no_review() {
     assert_eq!((code, rows.matches(",100.00").count()), (1, 6), "{rows}");
     assert!(rows.ends_with("reference,"), "{rows}");
 }
+
+#[test]
+fn an_unpacked_record_keeps_the_code_of_an_older_checkpoint() {
+    let class = class();
+    let solution = "stored_under_this_key.cloned()";
+    class.replace(&format!("course/{LIB}"), solution, "stored_under_this_key.map(String::clone)");
+    // This work cannot be merged.
+    class.replace(&format!("course/{LIB}"), "self.len() == 0", "self.len() < 1");
+    class.replace(&format!("in/unmarked/{LIB}"), "self.len() == 0", "0 == self.len()");
+    class.run(&["unpack", "../in", "../sources"]).ends(1).says("cannot be merged");
+    class.run(&["unpack", "../sources", "../again"]).ends(0);
+    for folder in ["sources/began", "sources/unmarked", "again/began"] {
+        assert!(class.read(&format!("{folder}/{BASE}")).contains(solution), "{folder}");
+    }
+}

@@ -50,9 +50,8 @@ pub(super) fn check_record(
     let option = if track::is_on(workspace) { " --own-raft" } else { "" };
     bail!(
         "`{typed}` came solved, and this workspace lacks its empty holes, so nothing was reset
-To write it yourself, get an ordinary starter from your instructor, or make one in your clone of the course.
-Leave out --guided if you began without that option:
-  cargo grade handout ../all-holes{option} --guided
+To write it yourself, get an ordinary starter from your instructor, or make one in your clone of the course:
+  cargo grade handout ../all-holes{option}
 Then run these here. Your own work stays, and so do the other solved stages:
   cargo grade upgrade ../all-holes
   cargo grade reset {typed}"

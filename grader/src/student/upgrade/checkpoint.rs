@@ -114,7 +114,7 @@ pub(super) fn choose(new: &Base, mine: &Files) -> Result<Taken> {
     ensure!(
         !taken.is_empty(),
         "this starter solves no hole, so it is not a checkpoint; `cargo grade handout DIR \
-         --checkpoint STAGE --guided` makes one"
+         --checkpoint STAGE` makes one"
     );
     Ok(taken)
 }

@@ -13,6 +13,7 @@
 //!   `--with-conflicts` asks for conflict marks in the files, or `--checkpoint` for the course's
 //!   solutions.
 //! - *Solutions are never taken away.* Those of an earlier checkpoint count as the student's work.
+//! - *Guides are never taken away*, whichever starter the student names; see `inherit`.
 //! - *All or nothing.* The new files are prepared in another folder, the old ones are copied, and a
 //!   journal is written. Only then do files change, each by a single rename. An error undoes all
 //!   changes. After an interruption, such as a power failure, the next command finds the journal
@@ -24,6 +25,7 @@ mod adopt;
 mod apply;
 pub mod carried;
 mod checkpoint;
+mod inherit;
 mod plan;
 mod settle;
 

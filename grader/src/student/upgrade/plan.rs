@@ -7,11 +7,12 @@ use std::{fmt, fs};
 use anyhow::{Context, Result, bail, ensure};
 
 use super::checkpoint::{self, Taken};
+use super::inherit;
 use crate::model::base::{BASE, Base};
 use crate::model::cut::{self, Cut};
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
-use crate::model::{given, markers, track};
+use crate::model::{given, guides, markers, track};
 use crate::student::list::count;
 
 /// The effects of an upgrade.
@@ -76,7 +77,7 @@ pub fn plan(workspace: &Workspace, folder: &Path, choices: Choices) -> Result<(P
     let newer = Workspace::find(folder).context("the newer release cannot be used")?;
     let old = Base::read(workspace)?;
     let mut new = Base::read(&newer)
-        .context("the folder of the newer release is not a starter; `cargo grade handout DIR --guided` makes one from a clone")?;
+        .context("the folder of the newer release is not a starter; `cargo grade handout DIR` makes one from a clone")?;
     let leaves_track = track::is_on(workspace) && !track::is_on(&newer);
     ensure!(
         leaves_track || !choices.leave_track,
@@ -98,6 +99,11 @@ pub fn plan(workspace: &Workspace, folder: &Path, choices: Choices) -> Result<(P
             "{path} was changed in {}, so it is not the original starter; unpack the newer starter again",
             newer.root.display()
         );
+    }
+    let additions = inherit::add_guides(&old, &guides::optional(&workspace.root), &newer, &mut new);
+    if !additions.is_empty() {
+        theirs.extend(additions.into_iter().map(|guide| (guide.path, guide.after.into())));
+        theirs.insert(BASE.into(), new.json().into());
     }
     let mut plan = Plan { from: old.course.clone(), to: new.course.clone(), ..Plan::default() };
     let mut taken =

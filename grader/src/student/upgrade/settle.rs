@@ -40,14 +40,23 @@ fn add_unknown_files(workspace: &Workspace) -> Result<()> {
 /// Completes the last upgrade, if that is still necessary. Returns the message for the student.
 pub(crate) fn settle(workspace: &Workspace) -> Result<String> {
     add_unknown_files(workspace)?;
+    Ok(follow_release(workspace)? + &super::inherit::complete(workspace)?)
+}
+
+/// Returns the record that the last upgrade has replaced, and the present one.
+pub(super) fn records(workspace: &Workspace) -> Option<(Base, Base)> {
+    let old = fs::read_to_string(super::apply::replaced(workspace).join(BASE)).ok()?;
+    Some((serde_json::from_str(&old).ok()?, Base::read(workspace).ok()?))
+}
+
+/// Handles the moved files and the new holes, once.
+fn follow_release(workspace: &Workspace) -> Result<String> {
     let replaced = super::apply::replaced(workspace);
     let done = replaced.with_file_name(DONE);
     if done.exists() {
         return Ok(String::new());
     }
-    let record = fs::read_to_string(replaced.join(BASE)).unwrap_or_default();
-    let Ok(old) = serde_json::from_str::<Base>(&record) else { return Ok(String::new()) };
-    let Ok(new) = Base::read(workspace) else { return Ok(String::new()) };
+    let Some((old, new)) = records(workspace) else { return Ok(String::new()) };
     let mut starter: Files =
         new.sources.into_iter().map(|(path, text)| (path, text.into())).collect();
     // No changes may follow a moved file through a link.
