@@ -6,12 +6,13 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use grader::model::course::Course;
 use grader::model::track;
 use grader::model::workspace::Workspace;
 
 use super::corpus::Work;
+use super::handed;
 
 /// The code that is compared. By default, that is all code.
 #[derive(Clone, Default)]
@@ -38,6 +39,41 @@ impl Assignment {
             }
         }
         Ok(Assignment { folders })
+    }
+
+    /// Checks that no checkpoint solves the whole assignment, which is about these `stages`. A copy
+    /// of the reference would pass for that checkpoint, and be left out.
+    ///
+    /// # Errors
+    /// One does, or a name fits no stage.
+    pub(crate) fn check_checkpoints(
+        course: &Course,
+        stages: &[String],
+        checkpoints: &[String],
+    ) -> Result<()> {
+        if stages.is_empty() {
+            return Ok(());
+        }
+        let mut named = course.select(stages)?;
+        // Extra credit stands at the end of the course, so no checkpoint of an assignment solves it.
+        if named.iter().any(|stage| !stage.extra) {
+            named.retain(|stage| !stage.extra);
+        }
+        for checkpoint in checkpoints {
+            let solved = handed::solved(course, checkpoint)?;
+            let open = named.iter().find(|stage| solved.iter().all(|given| given.id != stage.id));
+            if let (None, Some(first)) = (open, named.first()) {
+                bail!(
+                    "the checkpoint {checkpoint} has the solutions of --stages {}, so a copy of the \
+                     reference would be left out\n\
+                     Name only the checkpoint with which this assignment begins, --checkpoint {}, and \
+                     earlier ones.",
+                    stages.join(","),
+                    first.id.to_lowercase()
+                );
+            }
+        }
+        Ok(())
     }
 
     /// Removes all other files from a work.

@@ -147,12 +147,16 @@ fn median(mut shares: Vec<f64>) -> f64 {
 impl Row {
     fn of(comparison: &Comparison<'_>, student: usize, found: Match) -> Self {
         let pair = comparison.pair(student, found.work, found.share);
+        Row::new(pair, comparison.mark(student, found.work))
+    }
+
+    pub(super) fn new(pair: Pair, mark: Option<&'static str>) -> Self {
         // Two spans can end and begin in the same line.
         let mut lines = BTreeSet::new();
         for (file, first, last) in pair.spans.iter().map(|span| span.left) {
             lines.extend((first..=last).map(|line| (file, line)));
         }
-        Row { lines: lines.len(), pair, mark: comparison.mark(student, found.work) }
+        Row { lines: lines.len(), pair, mark }
     }
 
     /// Returns the name of the match, with its mark.

@@ -84,7 +84,12 @@ pub(crate) fn carriers(corpus: &Corpus) -> Vec<Carrier> {
 pub(super) struct Comparison<'a> {
     /// The class, followed by the other works. Their tokens are not needed.
     pub works: &'a [Work],
+    /// The code in which matches are found, for each work.
     own: Vec<OwnCode>,
+    /// The works that have each fingerprint there, in ascending order.
+    owners: BTreeMap<u64, Vec<usize>>,
+    /// The code for which matches are searched, for each student whose record has some of `own`.
+    without_record: BTreeMap<usize, OwnCode>,
     /// The result for each student's own code.
     students: Vec<Weighed>,
     /// The code that counts against the reference, for each student with code that came solved.
@@ -100,11 +105,13 @@ struct Weighed {
 }
 
 impl<'a> Comparison<'a> {
-    /// Compares works whose own code is known. `own` has the same order as `works`, and
-    /// `with_solved` replaces some of it against the reference.
+    /// Compares works whose own code is known. `own` has the same order as `works`.
+    /// `without_record` replaces some of it in a student's own share, and `with_solved` in the share
+    /// in the reference.
     pub(crate) fn new(
         works: &'a [Work],
         own: Vec<OwnCode>,
+        without_record: BTreeMap<usize, OwnCode>,
         with_solved: BTreeMap<usize, OwnCode>,
     ) -> Self {
         let common = frequency(works);
@@ -127,13 +134,14 @@ impl<'a> Comparison<'a> {
             let shares = (all > 0.0).then(|| both.iter().map(|both| both / all).collect());
             Weighed { weights, shares }
         };
-        let students = cores::map(&own[..class], weigh);
+        let code = |student| without_record.get(&student).unwrap_or(&own[student]);
+        let students = cores::map(&Vec::from_iter(0..class), |student| weigh(code(*student)));
         let with_solved = with_solved.into_iter().map(|(student, code)| {
             let weighed = weigh(&code);
             (student, (code, weighed))
         });
         let with_solved = with_solved.collect();
-        Comparison { works, own, students, with_solved }
+        Comparison { works, own, owners, without_record, students, with_solved }
     }
 
     /// Returns the number of works in the class.
@@ -145,8 +153,21 @@ impl<'a> Comparison<'a> {
     fn code(&self, student: usize, against: Kind) -> (&OwnCode, &Weighed) {
         match self.with_solved.get(&student) {
             Some((code, weighed)) if against == Kind::Reference => (code, weighed),
-            _ => (&self.own[student], &self.students[student]),
+            _ => {
+                let code = self.without_record.get(&student).unwrap_or(&self.own[student]);
+                (code, &self.students[student])
+            }
         }
+    }
+
+    /// Returns the works that have a fingerprint, in ascending order.
+    pub(crate) fn owners(&self, hash: u64) -> &[usize] {
+        self.owners.get(&hash).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the fingerprints in a work's functions, also those that its record has.
+    pub(crate) fn hashes_in_functions(&self, work: usize) -> impl Iterator<Item = u64> {
+        self.own[work].lengths.iter().filter(|(_, length)| *length > 0).map(|(hash, _)| *hash)
     }
 
     /// Returns true if the student has code that counts against works of this kind.
@@ -177,7 +198,21 @@ impl<'a> Comparison<'a> {
         Pair { left, right, share, spans: spans::between(code, &self.own[right], weight) }
     }
 
-    /// Works like [`pairs`].
+    /// Finds the spans of two works that have one of these fingerprints.
+    pub(crate) fn pair_in(
+        &self,
+        hashes: &BTreeSet<u64>,
+        left: usize,
+        right: usize,
+        share: f64,
+    ) -> Pair {
+        let weight = |hash| f64::from(hashes.contains(&hash));
+        let mut spans = spans::between(&self.own[left], &self.own[right], weight);
+        spans.retain(|span| span.weight > 0.0);
+        Pair { left, right, share, spans }
+    }
+
+    /// Returns every pair with a share from [`WORTH`] on.
     pub(crate) fn pairs(&self) -> Vec<Pair> {
         let mut worthy = Vec::new();
         for left in 0..self.class() {
@@ -185,9 +220,12 @@ impl<'a> Comparison<'a> {
                 // A copied half of a long work can be all of a short one, so use the higher of the
                 // two shares.
                 let back = if right < self.class() { self.share(right, left) } else { 0.0 };
-                let share = self.share(left, right).max(back);
-                if share >= WORTH {
-                    worthy.push((left, right, share));
+                let forth = self.share(left, right);
+                if back >= WORTH && forth == 0.0 && self.without_record.contains_key(&left) {
+                    // The common code is in the left work's record, so only the right one has spans.
+                    worthy.push((right, left, back));
+                } else if forth.max(back) >= WORTH {
+                    worthy.push((left, right, forth.max(back)));
                 }
             }
         }

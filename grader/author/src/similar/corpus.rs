@@ -20,6 +20,7 @@ use grader::model::workspace::Workspace;
 use super::assignment::Assignment;
 use super::handed::Handed;
 use super::own::OwnCode;
+use super::recorded::{Records, Runs};
 use super::solved::Solutions;
 use super::tokens::{Token, names, tokens};
 use super::winnow::{Print, prints, runs};
@@ -67,8 +68,10 @@ impl Work {
     /// Adds the name of a partner, and the files in which the partner's work differs.
     fn absorb(&mut self, mut other: Work) {
         self.name += &format!(" + {}", other.name);
-        other.sources.retain(|new| self.sources.iter().all(|known| known.text != new.text));
-        other.unread.retain(|new| !self.unread.contains(new));
+        let texts = BTreeSet::from_iter(self.sources.iter().map(|source| &source.text));
+        other.sources.retain(|new| !texts.contains(&new.text));
+        let unread = BTreeSet::from_iter(&self.unread);
+        other.unread.retain(|new| !unread.contains(new));
         self.sources.extend(other.sources);
         self.unread.extend(other.unread);
     }
@@ -180,8 +183,8 @@ pub(crate) struct Remarks {
     pub takers: BTreeMap<String, Vec<String>>,
     /// The names of the works with code that came solved, by the words for their solved stages.
     pub solved: BTreeMap<String, Vec<String>>,
-    /// The names of the submissions that may still have given code of an older release.
-    pub unmerged: Vec<String>,
+    /// The names of the submissions without a record, which may have given code of an older release.
+    pub unrecorded: Vec<String>,
 }
 
 impl Remarks {
@@ -205,7 +208,7 @@ impl Remarks {
             names.extend(more);
             names.sort();
         };
-        add(&mut self.unmerged, other.unmerged);
+        add(&mut self.unrecorded, other.unrecorded);
         for (checkpoint, names) in other.takers {
             add(self.takers.entry(checkpoint).or_default(), names);
         }
@@ -218,6 +221,10 @@ pub(super) struct Reading {
     pub corpus: Corpus,
     /// The own code of each work of the corpus, without any that came solved.
     pub own: Vec<OwnCode>,
+    /// The own code without that in its record, by the index of each work that has such code.
+    pub without_record: BTreeMap<usize, OwnCode>,
+    /// The code in the record of each work of the class.
+    pub records: Vec<Runs>,
     /// The own code including the code that came solved, by the index of each work that has some.
     pub with_solved: BTreeMap<usize, OwnCode>,
     pub remarks: Remarks,
@@ -266,35 +273,37 @@ pub(super) fn read(
         );
     }
     let solutions = Solutions::new(&reference, &starter);
-    let reduce = |mut work: Work, solved_holes: &BTreeSet<String>| {
+    let records = Records::new(&starter);
+    let reduce = |mut work: Work, solved_holes: &BTreeSet<String>, record: &Runs| {
         // Not earlier, because the other crates also show who took a checkpoint.
         assignment.limit(&mut work);
-        let own = OwnCode::without(&work, &solutions.runs(solved_holes));
-        let with_solved = (!solved_holes.is_empty()).then(|| OwnCode::of(&work));
-        let with_solved = with_solved.filter(|all| all.lengths.len() > own.lengths.len());
+        let code = Code::of(&work, &solutions.runs(solved_holes), record);
         if *only_closest {
             work.sources.iter_mut().for_each(|source| source.tokens = Vec::new());
         }
         // The lexer keeps a copy of each text that its thread has read.
         proc_macro2::extra::invalidate_current_thread_spans();
-        (work, own, with_solved)
+        (work, code)
     };
 
     progress.phase("reading the submissions", found.len());
     let submissions = cores::map(&groups, |group| -> Result<_> {
-        let (work, solved_holes, remarks) = reader.group(group, &starter, &handed, progress)?;
-        Ok((reduce(work, &solved_holes), solved_holes, remarks))
+        let (work, claims, remarks) = reader.group(group, &starter, &handed, progress)?;
+        let record = records.runs(claims.recorded_code);
+        Ok((reduce(work, &claims.solved_holes, &record), claims.solved_holes, record, remarks))
     });
     let mut reading = Reading::default();
     reading.corpus.left_out = left_out;
-    for submission in submissions {
-        let ((work, own, with_solved), solved_holes, remarks) = submission?;
-        if let Some(with_solved) = with_solved {
+    for (student, submission) in submissions.into_iter().enumerate() {
+        let ((work, code), solved_holes, record, remarks) = submission?;
+        if let Some(with_solved) = code.with_solved {
             let names = reading.remarks.solved.entry(stages_of(course, &solved_holes)).or_default();
             names.push(work.name.clone());
-            reading.with_solved.insert(reading.own.len(), with_solved);
+            reading.with_solved.insert(student, with_solved);
         }
-        reading.add(work, own);
+        reading.without_record.extend(code.without_record.map(|code| (student, code)));
+        reading.records.push(record);
+        reading.add(work, code.own);
         reading.remarks.absorb(remarks);
     }
     for other in others {
@@ -304,11 +313,11 @@ pub(super) fn read(
             progress.step(name);
             let name = format!("{}/{name}", file_name(other));
             let work = starter.work(name, Kind::Other, &reader.read(root)?.work.sources);
-            Ok(reduce(work, &BTreeSet::new()))
+            Ok(reduce(work, &BTreeSet::new(), &Runs::default()))
         });
         for work in works {
-            let (work, own, _) = work?;
-            reading.add(work, own);
+            let (work, code) = work?;
+            reading.add(work, code.own);
         }
     }
     progress.phase("comparing", 0);
@@ -326,6 +335,31 @@ impl Reading {
     fn add(&mut self, work: Work, own: OwnCode) {
         self.corpus.works.push(work);
         self.own.push(own);
+    }
+}
+
+/// The code of one work, as the fields of [`Reading`] have it.
+struct Code {
+    own: OwnCode,
+    without_record: Option<OwnCode>,
+    with_solved: Option<OwnCode>,
+}
+
+impl Code {
+    /// `solved` has today's solutions of the holes that came solved, and `record` the recorded code.
+    fn of(work: &Work, solved: &BTreeSet<u64>, record: &Runs) -> Self {
+        let is_older = |hash: &u64| record.contains(hash) && !solved.contains(hash);
+        let own = OwnCode::without(work, |hash| solved.contains(hash));
+        let has_older = own.lengths.iter().any(|(hash, _)| is_older(hash));
+        let is_handed_out = |hash: &u64| record.contains(hash) || solved.contains(hash);
+        let without_record = has_older.then(|| OwnCode::without(work, is_handed_out));
+        let mut prints = work.sources.iter().flat_map(|source| &source.prints);
+        let has_solved = prints.any(|print| solved.contains(&print.hash));
+        Code {
+            own,
+            without_record,
+            with_solved: has_solved.then(|| OwnCode::without(work, is_older)),
+        }
     }
 }
 
@@ -378,11 +412,19 @@ struct Reader<'a> {
 }
 
 /// The files of one folder.
-struct Merged {
+struct Merged<'r> {
     work: HandedIn,
-    /// True if the work is known to be of today's release now.
-    is_current: bool,
+    /// Today's release, on the work's track.
+    release: &'r Release,
     solved: Solved,
+}
+
+/// The code that the markers and records of a group say was handed out.
+#[derive(Default)]
+struct Claims {
+    solved_holes: BTreeSet<String>,
+    /// The texts with code that today's starter lacks.
+    recorded_code: BTreeSet<String>,
 }
 
 impl<'a> Reader<'a> {
@@ -396,22 +438,24 @@ impl<'a> Reader<'a> {
         Ok(reader)
     }
 
-    /// Reads the submissions of a group, which must not be empty, as one work. Also returns the
-    /// holes that came solved for any member.
+    /// Reads the submissions of a group, which must not be empty, as one work.
     fn group(
         &self,
         group: &[&Member],
         starter: &Starter,
         handed: &Handed,
         progress: &Progress,
-    ) -> Result<(Work, BTreeSet<String>, Remarks)> {
-        let mut solved_holes = BTreeSet::new();
+    ) -> Result<(Work, Claims, Remarks)> {
+        let mut claims = Claims::default();
         let mut remarks = Remarks::default();
         let mut read = |(name, root): &Member| -> Result<Work> {
             progress.step(name);
-            let Merged { work: theirs, is_current, solved } = self.read(root)?;
-            solved_holes.extend(solved.holes().map(String::from));
-            remarks.unmerged.extend((!is_current).then(|| name.clone()));
+            let Merged { work: theirs, release, solved } = self.read(root)?;
+            claims.solved_holes.extend(solved.holes().map(String::from));
+            match &theirs.record {
+                Some(record) => claims.recorded_code.extend(release.recorded_code(record)),
+                None => remarks.unrecorded.push(name.clone()),
+            }
             let mut work = starter.work(name.clone(), Kind::Submission, &theirs.sources);
             let is_on_track = theirs.is_on_track == Some(true);
             for taken in handed.leave_out(&mut work, is_on_track) {
@@ -424,17 +468,18 @@ impl<'a> Reader<'a> {
         for partner in &group[1..] {
             work.absorb(read(partner)?);
         }
-        Ok((work, solved_holes, remarks))
+        Ok((work, claims, remarks))
     }
 
-    fn read(&self, root: &Path) -> Result<Merged> {
+    fn read(&self, root: &Path) -> Result<Merged<'_>> {
         let mut work = HandedIn::read(root, self.packages)?;
         let solved = Solved::in_submission(&work.sources, work.record.as_ref());
         let track = if work.is_on_track == Some(true) { self.releases.len() - 1 } else { 0 };
-        let merge = work.upgrade(&self.releases[track]);
-        let is_current = work.record.is_some() && merge.doubts.is_empty();
+        let release = &self.releases[track];
+        // A file with a conflict keeps its older code, which the record has, too.
+        work.upgrade(release);
         work.sources.retain(|path, _| tree::is_source(path, "") && !self.given.contains(path));
-        Ok(Merged { work, is_current, solved })
+        Ok(Merged { work, release, solved })
     }
 }
 

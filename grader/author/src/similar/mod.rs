@@ -7,6 +7,7 @@
 //! that most of the class has [counts less](compare). [`partners`] may share code, so their
 //! submissions form one work. Checkpoints are removed only for the students who were [`handed`] them.
 //! Code that came [`solved`] from any other checkpoint counts only against the reference.
+//! Matches in the [`recorded`] code of an older starter have a list of their own.
 //! With `--stages`, only the crates of one [`assignment`] count.
 //!
 //! The [`report`] lists each student's [`closest`] matches. Its [`page`] shows their common lines,
@@ -30,6 +31,7 @@ pub(crate) mod handed;
 mod own;
 pub(crate) mod page;
 pub mod partners;
+mod recorded;
 pub mod report;
 mod solved;
 mod spans;
@@ -57,6 +59,7 @@ pub struct Similar {
 pub(crate) struct Outcome {
     pub found: Similar,
     pub lists: Vec<closest::List>,
+    pub recorded: Vec<recorded::Row>,
     pub remarks: corpus::Remarks,
 }
 
@@ -71,15 +74,16 @@ pub(crate) fn similar(
     against: &[PathBuf],
     options: &corpus::Options<'_>,
 ) -> Result<Outcome> {
-    let corpus::Reading { corpus, own, with_solved, remarks } =
+    let corpus::Reading { corpus, own, without_record, records, with_solved, remarks } =
         corpus::read(workspace, course, class, against, options)?;
-    let comparison = compare::Comparison::new(&corpus.works, own, with_solved);
+    let comparison = compare::Comparison::new(&corpus.works, own, without_record, with_solved);
     let lists = closest::lists(&comparison);
+    let recorded = recorded::rows(&comparison, &records);
     let mut pairs = Vec::new();
     let mut carriers = Vec::new();
     if !options.only_closest {
         pairs = comparison.pairs();
         carriers = compare::carriers(&corpus);
     }
-    Ok(Outcome { found: Similar { corpus, pairs, carriers }, lists, remarks })
+    Ok(Outcome { found: Similar { corpus, pairs, carriers }, lists, recorded, remarks })
 }

@@ -20,7 +20,7 @@
 //! of a function, and never crosses a comment between functions. Fingerprints outside of functions
 //! have no weight anyway.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher};
 use std::ops::Range;
 
@@ -30,6 +30,10 @@ use super::winnow::{Print, RUN, WINDOW};
 
 /// The length of the shortest sequence that counts. A shorter one could have only given tokens.
 pub(super) const MIN_OWN_TOKENS: usize = WINDOW;
+
+/// The number of a fingerprint's places from which common lines are searched. Each place is tried with
+/// each of the other work, so one line that is repeated through a whole file would take hours.
+const MAX_PLACES: usize = 32;
 
 /// The own code of a work. It is much smaller than the work's tokens.
 #[derive(Default)]
@@ -62,17 +66,17 @@ pub(super) type At = (usize, usize);
 
 impl OwnCode {
     pub(crate) fn of(work: &Work) -> Self {
-        Self::without(work, &BTreeSet::new())
+        Self::without(work, |_| false)
     }
 
-    /// Works like [`OwnCode::of`], but takes the fingerprints with these hashes for given.
-    pub(crate) fn without(work: &Work, given: &BTreeSet<u64>) -> Self {
+    /// Works like [`OwnCode::of`], but takes more fingerprints for given, by their hashes.
+    pub(crate) fn without(work: &Work, is_given: impl Fn(&u64) -> bool) -> Self {
         let mut own = OwnCode::default();
         let mut lengths = BTreeMap::<u64, usize>::new();
         for (file, source) in work.sources.iter().enumerate() {
             let functions = Functions::of(&source.tokens);
             let mut prints = source.prints.clone();
-            prints.retain(|print| !given.contains(&print.hash));
+            prints.retain(|print| !is_given(&print.hash));
             for print in &prints {
                 let longest = lengths.entry(print.hash).or_default();
                 *longest = functions.lengths[print.at].max(*longest);
@@ -90,10 +94,11 @@ impl OwnCode {
         own
     }
 
-    /// Returns the places of a fingerprint's middle.
+    /// Returns the first [`MAX_PLACES`] places of a fingerprint's middle.
     pub(crate) fn places(&self, hash: u64) -> impl Iterator<Item = At> {
         let first = self.places.partition_point(|(other, _)| *other < hash);
-        self.places[first..].iter().take_while(move |(other, _)| *other == hash).map(|(_, at)| *at)
+        let places = self.places[first..].iter().take(MAX_PLACES);
+        places.take_while(move |(other, _)| *other == hash).map(|(_, at)| *at)
     }
 }
 

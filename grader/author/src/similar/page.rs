@@ -3,10 +3,14 @@
 use std::fmt::Write as _;
 
 use grader::grading::report::html;
+use grader::student::list::count;
 
 use super::closest::{List, Row};
 use super::corpus::{Corpus, Work};
-use super::report::{NO_ROW, PROSE, left_out, median, percent, place, skipped, title};
+use super::recorded;
+use super::report::{
+    NO_ROW, PROSE, RECORDED_PROSE, RECORDED_TITLE, left_out, median, percent, place, skipped, title,
+};
 
 /// The number of rows in each list whose code is shown.
 const MAX_ROWS_WITH_CODE: usize = 100;
@@ -15,13 +19,19 @@ const MAX_ROWS_WITH_CODE: usize = 100;
 const SPANS: usize = 12;
 
 /// Renders the page. The `scope` has the sentences about code that was not compared.
-pub(crate) fn render(corpus: &Corpus, lists: &[List], scope: &[String]) -> String {
+pub(crate) fn render(
+    corpus: &Corpus,
+    lists: &[List],
+    recorded: &[recorded::Row],
+    scope: &[String],
+) -> String {
     let mut page = String::from(HEAD);
     let _ = write!(
         page,
         "<h1>Submissions that share code</h1><p class=prose>{}</p>",
         html::text(PROSE)
     );
+    recorded_table(&mut page, &corpus.works, recorded);
     let limits = scope.iter().cloned().chain(skipped(corpus));
     for limit in limits.chain(left_out(corpus, usize::MAX)) {
         let _ = write!(page, "<p class=prose>{}</p>", html::text(&limit));
@@ -36,8 +46,12 @@ pub(crate) fn render(corpus: &Corpus, lists: &[List], scope: &[String]) -> Strin
     }
     for (number, list) in lists.iter().enumerate() {
         for (at, row) in list.rows.iter().take(MAX_ROWS_WITH_CODE).enumerate() {
-            code(&mut page, &corpus.works, row, &anchor(number, at));
+            code(&mut page, &corpus.works, row, &anchor(number, at), &percent(row.pair.share));
         }
+    }
+    for (at, row) in recorded.iter().take(MAX_ROWS_WITH_CODE).enumerate() {
+        let records = format!("in {}", count(row.holders.len(), "record"));
+        code(&mut page, &corpus.works, &row.closest, &format!("r{at}"), &records);
     }
     page + "</main></html>\n"
 }
@@ -73,15 +87,40 @@ fn table(page: &mut String, works: &[Work], list: &List, number: usize) {
     *page += "</table>";
 }
 
-fn code(page: &mut String, works: &[Work], row: &Row, anchor: &str) {
+fn recorded_table(page: &mut String, works: &[Work], rows: &[recorded::Row]) {
+    if rows.is_empty() {
+        return;
+    }
+    let [title, prose] = [RECORDED_TITLE, RECORDED_PROSE].map(html::text);
+    let _ = write!(page, "<h2>{title}</h2><p class=prose>{prose}</p>");
+    *page += "<table><tr><th class=number>lines<th>who<th>with<th>in the records of</tr>";
+    for (at, recorded::Row { holders, closest }) in rows.iter().enumerate() {
+        let mut who = html::text(&works[closest.pair.left].name);
+        if at < MAX_ROWS_WITH_CODE {
+            who = format!("<a href=#r{at}>{who}</a>");
+        }
+        let with = html::text(&closest.with(works));
+        let names = Vec::from_iter(holders.iter().map(|student| works[*student].name.as_str()));
+        let _ = write!(
+            page,
+            "<tr><td class=number>{}<td>{who}<td>{with}<td><details><summary>{}</summary>{}</details></tr>",
+            closest.lines,
+            count(names.len(), "student"),
+            html::text(&names.join("; "))
+        );
+    }
+    *page += "</table>";
+}
+
+/// Shows the common lines of a row. Its heading ends with the `figure`.
+fn code(page: &mut String, works: &[Work], row: &Row, anchor: &str, figure: &str) {
     let pair = &row.pair;
     let (left, right) = (&works[pair.left], &works[pair.right]);
     let _ = write!(
         page,
-        "<h2 id={anchor}>{} and {}: {}</h2>",
+        "<h2 id={anchor}>{} and {}: {figure}</h2>",
         html::text(&left.name),
         html::text(&row.with(works)),
-        percent(pair.share)
     );
     for span in pair.spans.iter().take(SPANS) {
         *page += "<div class=pair>";
@@ -108,7 +147,7 @@ const HEAD: &str = "<!doctype html><html lang=en><meta charset=utf-8><title>Simi
 <style>
 :root { color-scheme: light dark }
 body { font: 16px/1.5 system-ui, sans-serif; margin: 0 } main { max-width: 80rem; margin: auto; padding: 1rem }
-.prose { max-width: 60rem } table { border-collapse: collapse } td, th { padding: .2rem 1rem .2rem 0; text-align: left }
+.prose { max-width: 60rem } table { border-collapse: collapse } td, th { vertical-align: top; padding: .2rem 1rem .2rem 0; text-align: left }
 nav a { margin-right: 1rem } .number { text-align: right }
 .bar { width: 12rem; background: #8883 } .bar div { height: .8rem; background: #4a7fc1 }
 .pair { display: grid; grid-template-columns: 1fr 1fr; gap: 1rem; margin-bottom: 1rem; overflow-wrap: anywhere }

@@ -14,6 +14,7 @@ use super::Similar;
 use super::closest::{self, List};
 use super::compare::Pair;
 use super::corpus::{Corpus, Kind, Work};
+use super::recorded;
 
 /// The number of rows that the text shows of each list.
 const ROWS: usize = 20;
@@ -21,8 +22,8 @@ const ROWS: usize = 20;
 /// The number of names that the text shows for works that were not compared.
 const NAMES: usize = 10;
 
-/// The width of a row's share and lines, with the spaces after them.
-const NUMBER_COLUMNS: usize = 14;
+/// The width of a row's lines, with the spaces around them.
+const LINES_COLUMNS: usize = 9;
 
 /// A longer name does not widen its column.
 const MAX_NAME_COLUMNS: usize = 40;
@@ -39,13 +40,34 @@ Read the lines before you speak with a student, and ask the student to explain t
 /// The text of an empty list.
 pub(super) const NO_ROW: &str = "no pair shares enough code to be reported";
 
+/// The title of the matches in recorded code, and their explanation.
+pub(super) const RECORDED_TITLE: &str = "Matches in recorded code that is not today's";
+pub(super) const RECORDED_PROSE: &str = "\
+Each row is code that some students' base.json says was handed out. An older starter of yours is in many records. \
+Code in only a few may be a copy, with forged records: check that you have handed it out.";
+
+/// Renders the matches in recorded code. The text is empty if there are none.
+pub(crate) fn recorded_text(works: &[Work], rows: &[recorded::Row], paint: Paint) -> String {
+    if rows.is_empty() {
+        return String::new();
+    }
+    let prose = wrap(RECORDED_PROSE, paint.room(0).min(100)).join("\n");
+    let rows = Vec::from_iter(rows.iter().map(|row| (row.holders.len().to_string(), &row.closest)));
+    format!(
+        "{}\n{prose}\n{}\n",
+        paint.strong(RECORDED_TITLE),
+        table(works, "records", &rows, paint)
+    )
+}
+
 /// Renders each student's closest match as text: among classmates, among the other works, and with
 /// the reference. Each list is sorted by share, and rows with few common lines come last.
 pub(crate) fn text(corpus: &Corpus, lists: &[List], paint: Paint) -> String {
     let works = &corpus.works;
     let section = |list: &List| {
         let title = paint.strong(title(list));
-        format!("{title}\n{}\n{}", median(list), table(works, list, paint))
+        let rows = Vec::from_iter(list.rows.iter().map(|row| (percent(row.pair.share), row)));
+        format!("{title}\n{}\n{}", median(list), table(works, "share", &rows, paint))
     };
     let mut text = Vec::from_iter(lists.iter().map(section)).join("\n");
     for skipped in skipped(corpus) {
@@ -73,42 +95,44 @@ pub(super) fn median(list: &List) -> String {
     format!("The median share is {}, for {students} with own code.", percent(list.median))
 }
 
-/// Renders the first rows of a list. If they are too wide, each place gets a line of its own.
-fn table(works: &[Work], list: &List, paint: Paint) -> String {
-    if list.rows.is_empty() {
+/// Renders the first rows of a list, each after its figure for the column `first_title`. If they are
+/// too wide, each place gets a line of its own.
+fn table(
+    works: &[Work],
+    first_title: &str,
+    rows: &[(String, &closest::Row)],
+    paint: Paint,
+) -> String {
+    if rows.is_empty() {
         return format!("       {NO_ROW}\n");
     }
-    let mut cells = vec![["share", "lines", "who", "with", "longest"].map(String::from)];
-    for row @ closest::Row { pair, lines, .. } in list.rows.iter().take(ROWS) {
+    let mut cells = vec![[first_title, "lines", "who", "with", "longest"].map(String::from)];
+    for (figure, row @ closest::Row { pair, lines, .. }) in rows.iter().take(ROWS) {
         let who = &works[pair.left];
         let longest = pair.spans.iter().max_by_key(|s| s.tokens);
         let place = longest.map_or(String::new(), |s| place(who, s.left));
-        cells.push([
-            percent(pair.share),
-            lines.to_string(),
-            who.name.clone(),
-            row.with(works),
-            place,
-        ]);
+        cells.push([figure.clone(), lines.to_string(), who.name.clone(), row.with(works), place]);
     }
     let width = |column: usize| cells.iter().map(|row| row[column].chars().count()).max();
     let [who_width, with_width] =
         [2, 3].map(|column| width(column).unwrap_or(0).min(MAX_NAME_COLUMNS));
-    let before_place = NUMBER_COLUMNS + who_width + 2 + with_width + 2;
+    let figure_width = first_title.len();
+    let before_who = figure_width + LINES_COLUMNS;
+    let before_place = before_who + who_width + 2 + with_width + 2;
     let fits = width(4).unwrap_or(0) <= paint.room(before_place);
     let mut text = String::new();
-    for (at, [share, lines, who, with, place]) in cells.iter().enumerate() {
-        let start = format!("{share:>5}  {lines:>5}  {who:<who_width$}");
+    for (at, [figure, lines, who, with, place]) in cells.iter().enumerate() {
+        let start = format!("{figure:>figure_width$}  {lines:>5}  {who:<who_width$}");
         let row = if fits {
             format!("{start}  {with:<with_width$}  {place}")
         } else {
-            format!("{start}  {with}\n{:NUMBER_COLUMNS$}{}", "", paint.dim(place))
+            format!("{start}  {with}\n{:before_who$}{}", "", paint.dim(place))
         };
         let row = row.trim_end();
         let _ = writeln!(text, "{}", if at == 0 { paint.dim(row) } else { row.into() });
     }
-    if list.rows.len() > ROWS {
-        let _ = writeln!(text, "       {} more (--out shows all)", list.rows.len() - ROWS);
+    if rows.len() > ROWS {
+        let _ = writeln!(text, "       {} more (--out shows all)", rows.len() - ROWS);
     }
     text
 }
@@ -159,11 +183,19 @@ struct Place {
     tokens: usize,
 }
 
+#[derive(Serialize)]
+struct RecordedRow<'a> {
+    /// The students whose records have the code.
+    records: Vec<&'a str>,
+    #[serde(flatten)]
+    pair: Row<'a>,
+}
+
 /// Writes the pairs to a file as JSON.
 ///
 /// # Errors
 /// The file cannot be written.
-pub(crate) fn json(found: &Similar, file: &Path) -> Result<()> {
+pub(crate) fn json(found: &Similar, recorded: &[recorded::Row], file: &Path) -> Result<()> {
     let works = &found.corpus.works;
     let row = |pair: &Pair| Row {
         who: &works[pair.left].name,
@@ -185,9 +217,14 @@ pub(crate) fn json(found: &Similar, file: &Path) -> Result<()> {
             .collect(),
     };
     let rows: Vec<Row<'_>> = found.pairs.iter().map(row).collect();
+    let recorded = recorded.iter().map(|found| RecordedRow {
+        records: found.holders.iter().map(|student| works[*student].name.as_str()).collect(),
+        pair: row(&found.closest.pair),
+    });
     let text = serde_json::to_string_pretty(&serde_json::json!({
         "format": 1,
         "pairs": rows,
+        "recorded": Vec::from_iter(recorded),
         "left_out": found.corpus.left_out,
         "mistakes": found.carriers.iter().map(|c| serde_json::json!({
             "who": works[c.work].name, "bug": c.bug, "share": c.share,

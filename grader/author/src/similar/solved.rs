@@ -2,8 +2,8 @@
 //!
 //! Two students who took a checkpoint have the same code without having seen each other's. Their
 //! markers and records name its holes, but anybody can write those. So they only choose among the
-//! reference's own solutions: no other code is ever left out, and all of it still counts against
-//! the reference.
+//! reference's own solutions, and all of those still count against the reference. Any other code in
+//! a record is a matter of [`recorded`](super::recorded).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};

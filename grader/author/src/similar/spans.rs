@@ -8,6 +8,7 @@ use std::ops::Range;
 
 use super::compare::Span;
 use super::own::{At, MIN_OWN_TOKENS, OwnCode, Part, Word};
+use super::winnow::Print;
 
 /// A common sequence of tokens: its start in both works, and its length.
 #[derive(Clone, Copy)]
@@ -49,7 +50,9 @@ pub(super) fn between(left: &OwnCode, right: &OwnCode, weight: impl Fn(u64) -> f
         for side in taken {
             side.fill(true);
         }
-        let inside = left.parts[part].prints.iter().filter(|print| ours.contains(&print.at));
+        let prints = &left.parts[part].prints;
+        let first = prints.partition_point(|print| print.at < ours.start);
+        let inside = prints[first..].iter().take_while(|print| print.at < ours.end);
         spans.push(Span {
             left: lines(&left.parts[part], &ours),
             right: lines(&right.parts[there], &theirs),
@@ -68,7 +71,8 @@ fn stretches(left: &OwnCode, right: &OwnCode) -> Vec<Stretch> {
         // The end of the last stretch for each way to align this part with one of the other work.
         // Without it, a long stretch would be grown again from each of its fingerprints.
         let mut ends = BTreeMap::new();
-        for print in &part.prints {
+        let is_tried = |print: &&Print| left.places(print.hash).any(|at| at == (index, print.at));
+        for print in part.prints.iter().filter(is_tried) {
             for (there, to) in right.places(print.hash) {
                 let end = ends.entry((there, to.wrapping_sub(print.at))).or_insert(0);
                 if print.at >= *end {

@@ -16,6 +16,9 @@ pub struct Token {
 /// The replacement for names that do not come from the course.
 const NAME: &str = "_";
 
+/// The number of brackets that may be open at once. Far more would overflow the stack.
+const MAX_DEPTH: usize = 500;
+
 /// Returns the tokens of a file. Comments, documentation and attributes are left out. A literal is
 /// replaced by its kind, except for short numbers. Every variable becomes the same token. The name
 /// of a function, field, type or module is kept if it is in `given`, the names of the starter. A
@@ -27,11 +30,11 @@ const NAME: &str = "_";
 ///
 /// # Errors
 /// The text does not consist of Rust tokens, for example because a bracket or a quote is not
-/// closed. Such a file does not compile either.
+/// closed. Such a file does not compile either. Or its brackets are nested too deeply.
 pub fn tokens(text: &str, given: &BTreeSet<String>) -> Result<Vec<Token>, String> {
     let stream: TokenStream = text.parse().map_err(|e| format!("{e}"))?;
     let mut found = Vec::new();
-    flatten(stream, given, false, &mut found);
+    flatten(stream, given, false, 0, &mut found)?;
     Ok(found)
 }
 
@@ -67,8 +70,12 @@ fn flatten(
     stream: TokenStream,
     given: &BTreeSet<String>,
     in_function: bool,
+    depth: usize,
     found: &mut Vec<Token>,
-) {
+) -> Result<(), String> {
+    if depth > MAX_DEPTH {
+        return Err(format!("it has more than {MAX_DEPTH} brackets inside each other"));
+    }
     let trees = Vec::from_iter(stream);
     let mut rest = &trees[..];
     // True between a `fn` of this stream and its body.
@@ -118,12 +125,13 @@ fn flatten(
                     Delimiter::Brace | Delimiter::None => ("", ""),
                 };
                 push(found, open.into(), group.span_open());
-                flatten(group.stream(), given, in_function || in_signature, found);
+                flatten(group.stream(), given, in_function || in_signature, depth + 1, found)?;
                 push(found, close.into(), group.span_close());
                 in_signature &= group.delimiter() != Delimiter::Brace;
             }
         }
     }
+    Ok(())
 }
 
 /// Returns the operator of several signs with which the trees begin, if any.

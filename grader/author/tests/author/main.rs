@@ -20,6 +20,7 @@ mod quotations;
 mod similar;
 mod similar_assignment;
 mod similar_layout;
+mod similar_recorded;
 mod similar_report;
 mod start;
 mod steps;

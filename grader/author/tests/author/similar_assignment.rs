@@ -1,5 +1,7 @@
 //! Tests `similar --stages` on the real course, whose crates lie inside of each other's folders.
 
+use std::collections::BTreeSet;
+
 use grader::model::cut::{Cut, cut_some};
 use grader::model::tree::read_course;
 
@@ -116,6 +118,43 @@ fn a_raft_from_a_blank_file_can_be_taken_alone_or_with_the_rest() {
     compare(&course, &["--checkpoint", "3"])
         .says("is left out for: ada; bo (only in project2-raftkv/own-raft/src)");
     assert_eq!(paired(&course), [""; 0]);
+}
+
+/// The class does not exist, so an accepted command ends before it compares anything.
+#[test]
+fn a_checkpoint_is_refused_if_it_solves_the_whole_assignment() {
+    const PLANS: &str = include_str!("../../../../docs/src/plans.md");
+    let course = course("similar-later-checkpoint");
+    let check = |stages: &str, checkpoints: &[&str], is_refused: bool| {
+        let mut arguments = vec!["similar", "nobody", "--stages", stages];
+        arguments.extend(checkpoints.iter().flat_map(|stage| ["--checkpoint", stage]));
+        let expected = if is_refused { "has the solutions of --stages" } else { "nobody" };
+        course.grade(&arguments).ends(2).complains(expected);
+    };
+    for (stages, later) in [("1", "2"), ("2", "3"), ("3", "4"), ("0,1", "2"), ("2x", "3x")] {
+        check(stages, &[stages.split(',').next().unwrap()], false);
+        check(stages, &["1", later], true);
+    }
+
+    let mut recipes = BTreeSet::new();
+    for plan in PLANS.split("\n## ").skip(1) {
+        let cells = plan.lines().filter_map(|row| row.split('|').nth(2)).skip(2);
+        let weeks = Vec::from_iter(cells.map(|stages| stages.replace(' ', "")));
+        let first = |week: &String| week.split(',').next().unwrap().to_owned();
+        for (at, week) in weeks.iter().enumerate() {
+            recipes.insert((
+                week.clone(),
+                BTreeSet::from_iter(weeks[..=at].iter().map(first)),
+                false,
+            ));
+            let next = weeks[at..].iter().map(first).find(|stage| !week.contains(stage));
+            recipes.extend(next.map(|next| (week.clone(), [next].into(), true)));
+        }
+    }
+    assert!(recipes.len() > 30, "{recipes:?}");
+    for (stages, checkpoints, is_refused) in &recipes {
+        check(stages, &Vec::from_iter(checkpoints.iter().map(String::as_str)), *is_refused);
+    }
 }
 
 #[test]

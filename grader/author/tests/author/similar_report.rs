@@ -8,7 +8,7 @@ use sim_base::rng::Rng;
 
 use crate::support::{Course, Ran};
 
-const MORE: &str = "kv/src/more.rs";
+pub const MORE: &str = "kv/src/more.rs";
 const CLASSMATES: &str = "The closest classmate";
 const OTHERS: &str = "The closest work after --against";
 const REFERENCE: &str = "The reference";
@@ -32,23 +32,23 @@ pub fn functions(names: &str) -> String {
     names.split_whitespace().map(function).collect()
 }
 
-fn hole(id: &str, code: &str) -> String {
+pub fn hole(id: &str, code: &str) -> String {
     format!("// BEGIN SOLUTION {id}\n{code}// END SOLUTION\n")
 }
 
 /// Creates a toy course with one more file, and without a class.
-fn course(name: &str, more: &str) -> Course {
+pub fn course(name: &str, more: &str) -> Course {
     let course = Course::toy(&format!("similar-{name}"));
     let _ = std::fs::remove_dir_all(course.root.join("class"));
     course.write(MORE, more);
     course
 }
 
-fn submit(course: &Course, student: &str, code: &str) {
+pub fn submit(course: &Course, student: &str, code: &str) {
     course.write(&format!("class/{student}/{MORE}"), code);
 }
 
-fn compare(course: &Course, options: &[&str]) -> Ran {
+pub fn compare(course: &Course, options: &[&str]) -> Ran {
     let ran = course.grade(&[&["similar", "class"], options].concat());
     ran.ends(0);
     ran

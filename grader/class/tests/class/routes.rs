@@ -222,7 +222,7 @@ fn work_arrives_the_same_on_every_route() {
     fs::rename(download.join("plain-src"), folders.join("cy")).unwrap();
     let compared = grade(&clone().root, &["similar", folders.to_str().unwrap()]);
     compared.ends(0).says("no pair shares enough code");
-    assert!(compared.err.contains("or a merge fails: cy."), "{}", compared.err);
+    assert!(compared.err.contains("is missing in 1 submission: cy."), "{}", compared.err);
 }
 
 #[test]
