@@ -34,6 +34,10 @@ const NAMED: usize = 3;
 /// The maximum number of lines in a file that is merged. A merge takes quadratic time.
 const MERGED_LINES: usize = 3_000;
 
+/// The maximum sum of the squares of the merged files' lengths, in lines. Without it, a record could
+/// ask for the longest merge in each of the course's files. It is enough for 200 files of 500 lines.
+const MAX_SQUARED_LINES: usize = 50_000_000;
+
 /// The given files of a course.
 #[derive(Debug, Clone)]
 pub struct Given {
@@ -142,6 +146,7 @@ pub fn plain(content: &[u8]) -> Vec<u8> {
 /// code overflows the parser's stack.
 pub fn upgrade(sources: &mut Files, old: &Base, starter: &Files) -> Vec<String> {
     let mut conflicts = Vec::new();
+    let mut merges = Merges::default();
     for (path, original) in &old.sources {
         let Some(mine) = sources.get(path) else { continue };
         let Some(new) = starter.get(path) else {
@@ -157,7 +162,7 @@ pub fn upgrade(sources: &mut Files, old: &Base, starter: &Files) -> Vec<String> 
             Some(old) if mine == old.as_bytes() => Some(new.into_owned()),
             // Starters with and without guides differ only in documentation, which needs no merge.
             Some(old) if code(&new).eq(code(&old)) => continue,
-            Some(old) => merge(&old, &String::from_utf8_lossy(mine), &new),
+            Some(old) => merges.merge(&old, &String::from_utf8_lossy(mine), &new),
             None => None,
         };
         match merged {
@@ -168,11 +173,23 @@ pub fn upgrade(sources: &mut Files, old: &Base, starter: &Files) -> Vec<String> 
     conflicts
 }
 
-/// Merges the changes from `old` to `mine` and to `new`, unless they conflict or a text is too
-/// long.
-pub(super) fn merge(old: &str, mine: &str, new: &str) -> Option<String> {
-    let is_short = [old, mine, new].iter().all(|text| text.lines().count() <= MERGED_LINES);
-    is_short.then(|| diffy::merge(old, mine, new).ok())?
+/// The merges of one student's files, whose total cost is limited.
+#[derive(Default)]
+pub(super) struct Merges {
+    squared_lines: usize,
+}
+
+impl Merges {
+    /// Merges the changes from `old` to `mine` and to `new`, unless they conflict or a limit is
+    /// reached.
+    pub(super) fn merge(&mut self, old: &str, mine: &str, new: &str) -> Option<String> {
+        let lines = [old, mine, new].map(|text| text.lines().count()).into_iter().max()?;
+        if lines > MERGED_LINES || self.squared_lines + lines * lines > MAX_SQUARED_LINES {
+            return None;
+        }
+        self.squared_lines += lines * lines;
+        diffy::merge(old, mine, new).ok()
+    }
 }
 
 /// Returns the lines that are not documentation.

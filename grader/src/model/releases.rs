@@ -16,7 +16,7 @@ use anyhow::{Result, bail};
 use super::outline::{self, Function};
 use crate::model::base::Base;
 use crate::model::former_holes::{self, FormerHole};
-use crate::model::given;
+use crate::model::given::Merges;
 use crate::model::holes::calls;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
@@ -62,6 +62,7 @@ impl Moves {
     /// The solution of a former hole stays behind, because the function is given now.
     pub(crate) fn follow(&self, sources: &mut Files, old: &Base, starter: &Files) -> Vec<Moved> {
         let mut moved = Vec::new();
+        let mut merges = Merges::default();
         for (from, to) in &self.paths {
             let Some(original) = old.sources.get(from) else { continue };
             let Ok(new) = tree::text(sources, to).or_else(|_| tree::text(starter, to)) else {
@@ -71,7 +72,7 @@ impl Moves {
             for former in self.former.iter().filter(|former| former.file == *to) {
                 mine = without_solution(&mine, original, former).unwrap_or(mine);
             }
-            let merged = given::merge(original, &mine, new);
+            let merged = merges.merge(original, &mine, new);
             moved.push(Moved { from: from.clone(), to: to.clone(), is_merged: merged.is_some() });
             sources.remove(from);
             sources.extend(merged.map(|text| (to.clone(), text.into())));

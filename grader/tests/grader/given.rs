@@ -1,5 +1,6 @@
 //! Tests the notes about changed course files, and the list of fixed files.
 
+use grader::model::base::Base;
 use grader::model::given::{Given, differ, differ_in_code};
 use grader::model::workspace::Workspace;
 use sim_base::rng::Rng;
@@ -125,4 +126,21 @@ fn comments_of_any_kind_are_no_change_but_code_always_is() {
     assert!(differs("\"http://a\"", "\"http://b\""));
     assert!(differs("r#\"\" // a\"#", "r#\"\" // b\"#"));
     assert!(differs("a();", "// a();"));
+}
+
+#[test]
+fn the_merges_of_one_submission_have_a_common_limit() {
+    for (lines, files, unmerged) in [(500, 200, 0), (500, 201, 1), (3_000, 6, 1), (3_001, 1, 1)] {
+        let middle = String::from_iter((2..lines).map(|number| format!("{number}\n")));
+        let texts = |first: &str, last: &str| {
+            let text = format!("{first}\n{middle}{last}\n");
+            (0..files).map(move |number| (format!("{number}.rs"), text.clone()))
+        };
+        let bytes = |(path, text): (String, String)| (path, text.into_bytes());
+        let record = Base { sources: texts("old", "old").collect(), ..Base::default() };
+        let mut mine = texts("mine", "old").map(bytes).collect();
+        let starter = texts("old", "new").map(bytes).collect();
+        let conflicts = grader::model::given::upgrade(&mut mine, &record, &starter);
+        assert_eq!(conflicts.len(), unmerged, "{files} files of {lines} lines");
+    }
 }
