@@ -11,7 +11,8 @@
 //!   of the last run.
 //! - `tests` lists the tests with their rules, as JSON lines.
 //! - `fingerprints` (test program only) prints each test's original name, and its verdict and the
-//!   hash of its trace with seed 1. A change that only moves code must not change them.
+//!   hash of its inputs and effects with seed 1. A change that only moves code, or only changes the
+//!   text of a trace, must not change them.
 //! - `subject [STAGE]` (test program only) answers the judge's inputs, with the protocol of this
 //!   stage.
 //! - All other arguments (test program only) are those that `cargo test` passes on. `libtest-mimic`
@@ -22,6 +23,7 @@
 
 mod args;
 pub(crate) mod exchange_trace;
+mod fingerprint;
 pub mod former_names;
 mod open_call;
 pub mod output;
@@ -32,13 +34,13 @@ mod run;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use crate::cluster::digest::Hasher;
 use crate::failure::{Failure, Outcome};
 use crate::link::{InProcess, Launch, Process, serve, take_machine_fault};
 use crate::seam::{Protocol, Subject};
-use crate::trace::{first_difference, render};
+use crate::trace::first_difference;
 use args::Command;
 pub use args::{SECRET_ARGS, Show};
+use fingerprint::Fingerprint;
 pub use open_call::OPEN_CALL;
 pub use run::{Findings, Run};
 
@@ -307,13 +309,12 @@ impl<P: Protocol, S: Subject<P> + 'static> Suite for Bound<P, S> {
 
     fn fingerprints(&self) -> Vec<String> {
         let line = |test: &Test<P>| {
-            let Ended { outcome, findings, .. } =
-                run_once(test, 1, &InProcess(self.make), true, false);
-            let mut hash = Hasher::default();
+            let launch = InProcess(self.make);
+            let fingerprint = Fingerprint::new(&launch);
+            // The run is recorded, so that an input that is sent only for the trace counts, too.
+            let Ended { outcome, findings, .. } = run_once(test, 1, &fingerprint, true, false);
+            let mut hash = fingerprint.hash();
             hash.number(findings.hash.unwrap_or_default());
-            for line in render(findings.trace.lines()) {
-                hash.bytes(line.as_bytes());
-            }
             let verdict = if outcome.is_ok() { "pass" } else { "fail" };
             format!("{} {verdict} {:016x}", former_names::original(&test.name), hash.finish())
         };
