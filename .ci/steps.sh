@@ -261,6 +261,9 @@ starter.handout() {
     cargo check --all-targets 2>&1 | tee "$dir/build.log"
     if grep -q '^warning' "$dir/build.log"; then fail 'the starter builds with warnings'; fi
     cargo grade check --quick
+    # A given test that reaches no hole here reaches none in any checkpoint.
+    cargo test --quiet --lib --bins ||
+        fail 'a given test needs #[holes::skip_if_unwritten]'
     if cargo grade --no-fail-fast --json "$dir/starter.json"; then fail 'the starter passes its own grading'; fi
     [ -s "$dir/starter.json" ] || fail 'the starter was not graded'
     if grep -q '"verdict": *"pass"' "$dir/starter.json"; then fail 'the starter passes a test, which needs no hole'; fi
@@ -272,7 +275,7 @@ walks.starters() {
     other_tests --tests starter:: -- --ignored --nocapture
 }
 
-track.author() { cargo grade check --quick --own-raft; }
+track.author() { cargo grade check --own-raft; }
 track.grade() { cargo grade 2a 2b 2c 2e --own-raft; }
 track.servers() { cargo grade try 2c --own-raft; }
 track.routes() { other_tests --test class -- routes:: --ignored; }

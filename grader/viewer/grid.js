@@ -11,7 +11,8 @@ const COLUMNS = 16;
 export function regionsAt(model, i) {
   const regions = new Set();
   for (const [key, states] of model.states) {
-    if (atEvent(states, i)) regions.add(Number(key.split("/")[1]));
+    const state = atEvent(states, i);
+    if (state && !(state.gone && model.lanes.length > 0)) regions.add(Number(key.split("/")[1]));
   }
   return [...regions].sort((a, b) => a - b);
 }
@@ -46,7 +47,7 @@ export function drawGrid(table, model, region, i, selected) {
     row.dataset.node = n;
     const role = state.starting ? "starting" : state.down ? "down" : SHORT[state.role];
     const star = leader?.[0] === n ? "\u2605 " : "";
-    row.append(element("th", { scope: "row" }, `${star}n${n}@${state.term} ${role}`));
+    row.append(element("th", { scope: "row" }, `${star}${model.names[n] ?? `n${n}`}@${state.term} ${role}`));
     if (first > 1) row.append(element("td", { className: "more" }, state.truncated[0] >= first ? "" : "\u2026"));
     for (let index = first; index <= last; index++) row.append(cell(state, index, leader?.[1]));
     const known = `${state.commit}\u2009/\u2009${state.applied}\u2009/\u2009${state.persisted}`;

@@ -2,7 +2,7 @@
 // thousand events.
 
 import { element } from "./grid.js";
-import { family, moment } from "./model.js";
+import { above, family, moment } from "./model.js";
 
 const ROW = 20;
 
@@ -13,11 +13,14 @@ export const KINDS = [
   ["appends", "appends", (line, model, i) => isMessage(line, model, i, "append")],
   ["snapshots", "snapshots", (line, model, i) => isMessage(line, model, i, "snapshot")],
   ["states", "changes of state", (line) => line.k === "state" || line.k === "gone"],
-  ["disk", "disks", (line) => line.k === "sync" || line.k === "disk_error"],
+  ["disk", "disks", (line) => ["sync", "disk_error"].includes(line.k) || isStep(line, "write", "sync")],
+  ["refusals", "refusals", (line) => isStep(line, "refusal")],
   ["clients", "clients", (line) => line.k === "call" || line.k === "return"],
   ["transactions", "locks and records", (line) => ["lock", "unlock", "record"].includes(line.k)],
-  ["faults", "faults", (line) => ["fault", "heal", "crash", "open", "stop", "drop", "violation", "disk_error"].includes(line.k)],
+  ["faults", "faults", (line) => ["fault", "heal", "crash", "open", "stop", "drop", "violation", "disk_error"].includes(line.k) || isStep(line, "fault")],
 ];
+
+const isStep = (line, ...kinds) => line.k === "step" && kinds.includes(line.kind);
 
 function isMessage(line, model, i, wanted) {
   if (line.k === "send") return family(line.kind) === wanted;
@@ -29,6 +32,8 @@ function isMessage(line, model, i, wanted) {
 export function filterEvents(model, { node, region, kind, text }) {
   const test = (KINDS.find(([name]) => name === kind) ?? KINDS[0])[2];
   const words = text.toLowerCase().split(/\s+/).filter((word) => word !== "");
+  // A number is a time only in a search that says so.
+  const texts = /^(t=|tick |step )/i.test(text) ? model.text : model.words;
   const found = [];
   for (let i = 0; i < model.count; i++) {
     const line = model.lines[i];
@@ -36,7 +41,7 @@ export function filterEvents(model, { node, region, kind, text }) {
     if (region && model.region[i] !== region) continue;
     if (kind !== "all" && !test(line, model, i)) continue;
     if (words.length > 0) {
-      const told = model.text[i].toLowerCase();
+      const told = texts[i].toLowerCase();
       if (!words.every((word) => told.includes(word))) continue;
     }
     found.push(i);
@@ -67,13 +72,7 @@ export class EventList {
 
   /** Returns the event of the list that is nearest to `i`, if possible not after it. */
   nearest(i) {
-    let [low, high] = [0, this.events.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.events[middle] > i) high = middle;
-      else low = middle + 1;
-    }
-    return Math.max(0, low - 1);
+    return Math.max(0, above(this.events, i) - 1);
   }
 
   /** Marks an event, and scrolls to it if it is not visible. */

@@ -5,6 +5,8 @@ import { Lanes } from "./lanes.js";
 import { drawGrid, element, regionsAt, stateLines } from "./grid.js";
 import { EventList, KINDS, filterEvents } from "./list.js";
 import { Overview } from "./overview.js";
+import { Chart } from "./chart.js";
+import { drawTables } from "./tables.js";
 
 const byId = (id) => document.getElementById(id);
 
@@ -18,31 +20,57 @@ export function openPage(data) {
     cursor: 0,
     node: model.nodes[0] ?? 0,
     region: 0,
+    isStory: model.lanes.length > 0,
     filters: NO_FILTERS,
     playing: 0,
     frames: 0,
   };
+  hideUnused(page);
   page.lanes = new Lanes(byId("lanes"), model);
   page.overview = new Overview(byId("overview"), model, page.lanes, () => redraw(page));
-  page.list = new EventList(byId("events"), model, (i) => go(page, i));
+  const List = page.isStory ? Chart : EventList;
+  page.list = new List(byId("events"), model, (i) => go(page, i));
   tellStory(page);
   fillFilters(page);
   byId("even").checked = page.lanes.even;
   bind(page);
   page.list.set(filterEvents(model, page.filters));
-  page.cursor = firstEvent(model);
+  page.cursor = firstEvent(page);
   if (!fromLink(page)) {
     firstLook(page);
     go(page, page.cursor);
+    page.region = model.about_region || page.region;
   }
   return page;
+}
+
+// Hides the controls, the words of the legend and the panels that this run has no use for.
+function hideUnused({ model, isStory }) {
+  const hasArrows = (family) => model.arrows.some((arrow) => arrow.family === family);
+  const has = {
+    lanes: !isStory,
+    clock: model.clock !== "step",
+    logs: model.states.size > 0,
+    state: model.states.size > 0 || model.keys.length > 0,
+    keys: model.keys.length > 0,
+    syncs: model.syncs.size > 0,
+    faults: model.faults.length > 0,
+    votes: hasArrows("vote"),
+    appends: hasArrows("append"),
+    beats: hasArrows("beat"),
+    snapshots: hasArrows("snapshot"),
+  };
+  for (const part of document.querySelectorAll("[data-needs]")) part.hidden = !has[part.dataset.needs];
+  byId("statebox").hidden = !has.state && !model.lines.some((line) => line.rows);
+  document.body.classList.toggle("story", isStory);
 }
 
 const MUCH = 150; // more events than this at once are hard to tell apart
 
 // Returns the first cursor position: the violation, or the later fact if the violation was found
 // much later.
-function firstEvent(model) {
+function firstEvent({ model, isStory }) {
+  if (isStory) return model.count - 1;
   const fact = Math.max(-1, ...(model.facts ?? []));
   if (model.violation < 0) return model.jumps.election[0] ?? 0;
   return fact >= 0 && model.violation - fact > MUCH ? fact : model.violation;
@@ -71,8 +99,12 @@ function tellStory(page) {
   const { model } = page;
   document.title = model.title;
   byId("title").textContent = model.title;
-  const sum = [`seed ${model.lines[0]?.seed ?? "?"}`, counted(model.count, "event"),
-    counted(model.nodes.length, "node"), `until ${moment(model, model.time[model.count - 1] ?? 0)}`];
+  const sum = [`seed ${model.lines[0]?.seed ?? "?"}`, counted(model.count, "event")];
+  if (!page.isStory) {
+    const helpers = Object.values(model.names).filter((name) => !name.startsWith("entry"));
+    sum.push([counted(model.nodes.length - helpers.length, "node"), ...helpers].join(" + "));
+    sum.push(`until ${moment(model, model.time[model.count - 1] ?? 0)}`);
+  }
   byId("sum").textContent = sum.join(" \u00b7 ");
   byId("command").textContent = model.command ?? "";
   const broken = model.lines[model.violation];
@@ -81,10 +113,19 @@ function tellStory(page) {
   const facts = byId("facts");
   broken?.facts.forEach((fact, at) => {
     const i = model.facts?.[at] ?? -1;
-    const tag = element("button", { className: "tag", title: "go there (a, b)", disabled: i < 0 }, "AB"[at] ?? "?");
+    const name = "AB"[at] ?? "?";
+    if (i < 0) {
+      const remark = element("em", {}, " (not about one event)");
+      facts.append(element("li", {}, element("b", { className: "tag nowhere" }, name), element("span", {}, fact, remark)));
+      return;
+    }
+    const tag = element("button", { className: "tag", title: `go to event ${i + 1} (${name.toLowerCase()})` }, name);
     tag.addEventListener("click", () => go(page, i));
     facts.append(element("li", {}, tag, element("span", {}, fact)));
   });
+  byId("case").hidden = !broken?.case;
+  byId("case").open = model.is_small_case;
+  byId("caselines").append(...(broken?.case ?? []).map((line) => element("li", {}, line)));
   if (broken && model.about) byId("about").textContent = model.about;
 }
 
@@ -102,7 +143,7 @@ function fillFilters(page) {
 /** Moves the cursor to event `i`. */
 export function go(page, i, { keep = true } = {}) {
   const { model, lanes } = page;
-  page.cursor = Math.max(0, Math.min(model.count - 1, i));
+  page.cursor = Math.max(0, Math.min(model.count - 1, Math.trunc(i)));
   const whom = model.node[page.cursor];
   if (keep && whom && model.nodes.includes(whom)) page.node = whom;
   const region = model.region[page.cursor];
@@ -124,8 +165,10 @@ function redraw(page) {
 function frame(page) {
   const { model, lanes } = page;
   const started = performance.now();
-  lanes.draw(page.cursor, page.node);
-  page.overview.draw(page.cursor);
+  if (!page.isStory) {
+    lanes.draw(page.cursor, page.node);
+    page.overview.draw(page.cursor);
+  }
   page.spent = performance.now() - started;
   page.frames += 1;
   if (page.told !== page.cursor || page.toldNode !== page.node) tellState(page);
@@ -150,8 +193,10 @@ function tellState(page) {
     });
     return tab;
   }));
+  if (page.isStory) byId("logs").hidden = regions.length === 0;
+  drawTables(byId("tables"), model, page.cursor);
   drawGrid(byId("grid"), model, page.region, page.cursor, page.node);
-  const lines = stateLines(model, page.node, page.cursor);
+  const lines = page.isStory ? [] : stateLines(model, page.node, page.cursor);
   byId("state").replaceChildren(...lines.map(({ text, at }) => {
     const line = element("li", {}, element("button", { className: "link", title: "go to this change" }, text));
     line.firstChild.addEventListener("click", () => go(page, at));
@@ -159,7 +204,6 @@ function tellState(page) {
   }));
   const keys = model.states.size === 0 && model.keys.length > 0;
   byId("gridname").textContent = keys ? "Locks and records at the cursor" : "The logs at the cursor";
-  byId("gridhint").hidden = model.states.size === 0;
   byId("who").textContent = page.node && lines.length > 0 ? `n${page.node}: its last known state` : "";
 }
 
@@ -339,7 +383,7 @@ function bind(page) {
   const canvas = byId("lanes");
   for (const [name, jump] of Object.entries(JUMPS)) {
     const button = byId(`to-${name}`);
-    button.disabled = name in model.jumps ? model.jumps[name].length === 0 : (model[name] ?? -1) < 0;
+    button.hidden = name in model.jumps ? model.jumps[name].length === 0 : (model[name] ?? -1) < 0;
     button.addEventListener("click", () => jump(page));
   }
   byId("back").addEventListener("click", () => step(page, -1));
@@ -373,6 +417,7 @@ function bind(page) {
   for (const name of ["by-node", "by-region", "by-kind"]) byId(name).addEventListener("change", () => refilter(page));
   byId("by-text").addEventListener("input", () => refilter(page));
   document.addEventListener("keydown", (press) => {
+    if (byId("help").open) return;
     if (press.key === "Escape" && press.target === byId("by-text")) {
       press.target.value = "";
       refilter(page);

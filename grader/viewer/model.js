@@ -80,6 +80,8 @@ export function readTrace(data) {
     txns: new Set(), // clients that are transactions
     keys: [],
     names: {}, // the names of nodes that are not stores
+    lanes: lines[0]?.lanes ?? [], // the lanes of a story; other traces have none
+    words: data.text.map((text) => text.replace(/^(t=|tick |step )\S+\s+/, "")), // without the time
     regionsOf: new Map(), // node -> region ids, in the order of their creation
     states: new Map(), // "node/region" -> states, in the order of events
     lives: new Map(), // node -> {i, up, how}
@@ -96,7 +98,7 @@ export function readTrace(data) {
     stores: new Map(), // "region/peer" -> the node that it is on
     violation: -1,
     jumps: { election: [], fault: [], snapshot: [], birth: [] },
-    node: new Int32Array(lines.length), // the node of an event, or 0
+    node: new Float64Array(lines.length), // the node of an event, or 0
     region: new Float64Array(lines.length),
   };
   const open = { calls: new Map(), faults: new Map(), locks: new Map() };
@@ -150,6 +152,7 @@ const readers = {
   start(line, i, model, { nodes, clients }) {
     line.nodes.forEach((n) => nodes.add(n));
     line.clients.forEach((c) => clients.add(c));
+    for (const { n, name } of model.lanes) model.names[n] = name;
   },
   open(line, i, model) {
     pushTo(model.lives, line.n, { i, up: true });
@@ -210,6 +213,9 @@ const readers = {
     model.jumps.fault.push(i);
     pushTo(model.others, line.n, i);
   },
+  step(line, i, model) {
+    if (line.kind === "fault") model.jumps.fault.push(i);
+  },
   exchange(line, i, model) {
     pushTo(model.others, line.n, i);
   },
@@ -262,6 +268,10 @@ const readers = {
   },
   phase(line, i, model) {
     model.phases.push({ i, name: line.name });
+    // A story that starts over keeps none of its peers.
+    for (const list of model.lanes.length > 0 ? model.states.values() : []) {
+      list.push({ ...list[list.length - 1], i, gone: true, line: i });
+    }
   },
   lock(line, i, model, { open, keys }) {
     keys.add(line.key);

@@ -26,7 +26,7 @@ use grader::model::workspace::{COURSE, Workspace};
 use grader::student::upgrade::carried;
 use sim_base::harness::former_names;
 
-use super::{quotations, steps, storms};
+use super::{quotations, steps, storms, traces};
 use crate::anchors::anchors;
 use crate::zoo;
 
@@ -79,7 +79,7 @@ pub fn check(workspace: &Workspace) -> Result<Vec<Complaint>> {
 }
 
 /// Builds the test programs and compares their tests with the course file. In the reference, also
-/// runs the storms and compares their events with their names.
+/// runs the storms and compares their events with their names, and reads the trace of each test.
 ///
 /// # Errors
 /// A program does not build.
@@ -89,7 +89,9 @@ pub(crate) fn check_programs(
     progress: &Progress,
 ) -> Result<Vec<Complaint>> {
     let text = workspace.read(COURSE)?;
-    let stages: Vec<&Stage> = course.stages.iter().collect();
+    // Only the programs of project 2 differ between the tracks.
+    let is_wanted = |stage: &&Stage| !track::is_on(workspace) || stage.id.starts_with('2');
+    let stages: Vec<&Stage> = course.stages.iter().filter(is_wanted).collect();
     let mut complaints = Vec::new();
     if stages.is_empty() {
         return Ok(complaints);
@@ -110,12 +112,9 @@ pub(crate) fn check_programs(
         if !is_starter {
             let of_package = stages.iter().filter(|s| s.package == package).flat_map(|s| &s.tests);
             let alone = Programs { judge: None, ..programs.clone() };
-            complaints.extend(storms::check(
-                course,
-                &Vec::from_iter(of_package),
-                &alone,
-                progress,
-            )?);
+            let of_package = Vec::from_iter(of_package);
+            complaints.extend(storms::check(course, &of_package, &alone, progress)?);
+            complaints.extend(traces::check(workspace, course, &of_package, &alone, progress)?);
         }
         let mut known = BTreeSet::new();
         for program in [Some(&programs.test), programs.judge.as_ref()].into_iter().flatten() {

@@ -34,7 +34,7 @@ pub struct Picture {
 }
 
 /// All pictures, in the order of the book.
-pub(crate) const PICTURES: [Picture; 9] = [
+pub(crate) const PICTURES: [Picture; 12] = [
     Picture {
         name: "figure-8",
         bug: Some("2AB-01"),
@@ -106,6 +106,30 @@ pub(crate) const PICTURES: [Picture; 9] = [
         seed: 1,
         about: "A coordinator commits both keys at once and dies when only the second one is committed. Another client finds the first one and rolls it back.",
         position: "text=95944704&find=KvCommit&z=296,1362",
+    },
+    Picture {
+        name: "lost-write",
+        bug: Some("1-53"),
+        test: "stage1::crash::an_acknowledged_write_survives_a_power_cut",
+        seed: 1,
+        about: "A store acknowledges a write that it has not synced. Then its power fails.",
+        position: "",
+    },
+    Picture {
+        name: "unsynced-tombstone",
+        bug: Some("3B-87"),
+        test: "stage3b::basics::a_removed_peer_is_destroyed",
+        seed: 1,
+        about: "A store destroys a peer, and does not sync its tombstone.",
+        position: "",
+    },
+    Picture {
+        name: "useless-move",
+        bug: Some("3C-93"),
+        test: "stage3c::balance::a_move_must_be_worth_it",
+        seed: 1,
+        about: "The scheduler moves a region to a store that is not empty enough for the move to help.",
+        position: "",
     },
 ];
 

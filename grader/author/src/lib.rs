@@ -27,5 +27,6 @@ mod start;
 mod steps;
 mod storms;
 pub mod sweep;
+mod traces;
 pub mod viva;
 pub mod zoo;

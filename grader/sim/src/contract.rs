@@ -11,7 +11,9 @@
 //! after it. A [`Check`] is not a second solution. Where the contract leaves a choice, it accepts
 //! every choice.
 
-use crate::failure::{BREAKS_ITS_CONTRACT, Failure, NO_CASE_HAS_REACHED, Outcome};
+use crate::failure::{
+    BREAKS_ITS_CONTRACT, Failure, NO_CASE_HAS_REACHED, Outcome, QUOTES_A_CONTRACT,
+};
 
 pub use crate::harness::output::begin_small_case;
 
@@ -34,7 +36,7 @@ impl<Call> Check<Call> {
     }
 
     fn quote(&self) -> String {
-        format!("the contract says: \"{}\"", self.sentence)
+        format!("{QUOTES_A_CONTRACT}\"{}\"", self.sentence)
     }
 }
 

@@ -60,4 +60,6 @@ pub mod scenario;
 pub mod shrink;
 pub mod world;
 
-pub use sim_base::{coverage, disk, executor, failure, harness, link, rng, seam, tests, trace};
+pub use sim_base::{
+    coverage, disk, executor, failure, harness, link, notation, rng, seam, tests, trace,
+};

@@ -227,10 +227,11 @@ impl Scenario {
         let plan = self.plan(run.seed);
         let (first, one) = run.aside(true, |run| self.play(run, &plan).0);
         let (_, other) = run.aside(true, |run| self.play(run, &plan).0);
+        let place = first_difference(&one.trace, &other.trace);
+        run.show(other.trace);
         if one.hash == other.hash {
             return first;
         }
-        let place = first_difference(&one.trace, &other.trace);
         Err(Failure::broke(
             "your code is not deterministic: the same seed gave two different runs",
             "both runs had the same seed, times, faults and operations",

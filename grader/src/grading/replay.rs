@@ -38,7 +38,10 @@ pub fn replay(
     let programs = programs(workspace, course, stage, options, &progress)?;
     drop(progress);
     let mut job = programs.job(&test.name, vec![options.seed.unwrap_or(1)]);
-    job.trace.clone_from(&options.trace);
+    // The explanation ends with the last lines of the trace, and a bench tells its story only on
+    // request.
+    let unkept = workspace.scratch().join(format!("replay-{}.jsonl", std::process::id()));
+    job.trace = Some(options.trace.clone().unwrap_or(unkept.clone()));
     let runner = runner(course, options)?;
     let memory_mib = runner.limits.memory_mib;
     // Allow a day of processor time, because the test may run in a debugger.
@@ -68,7 +71,11 @@ pub fn replay(
         backstop: Duration::ZERO,
     };
     let mut found = StageReport::new(stage, &[test]);
-    let outcome = verdict::read(&finished, asked);
+    let mut outcome = verdict::read(&finished, asked);
+    if options.trace.is_none() {
+        let _ = std::fs::remove_file(&unkept);
+        outcome.world.trace = None;
+    }
     output.print(&outcome);
     found.tests[0].outcome = outcome;
     let report = Report {

@@ -93,3 +93,11 @@ fn only_similar_names_are_suggested() {
     assert_eq!(nearest("zzz", ["1.write", "1.raw_get"]), None);
     assert_eq!(nearest("", ["1.write"]), None);
 }
+
+#[test]
+fn plain_cargo_test_knows_the_optional_stages() {
+    let course = Course::parse(include_str!("../../course.toml")).unwrap();
+    let optional = course.stages.iter().filter(|stage| stage.extra);
+    let modules: Vec<String> = optional.map(|s| format!("stage{}", s.id.to_lowercase())).collect();
+    assert_eq!(modules, sim_base::harness::OPTIONAL_STAGES);
+}

@@ -11,7 +11,7 @@ use sim_base::trace::{Event, Line};
 use crate::support::Course;
 
 fn lines(events: Vec<Event>) -> Vec<Line> {
-    (0..).zip(events).map(|(at, event)| Line { t: at * 1_000, event }).collect()
+    (0..).zip(events).map(|(at, event)| Line::new(at * 1_000, event)).collect()
 }
 
 fn send(n: u64, to: u64, id: u64, kind: &str) -> Event {
@@ -45,9 +45,8 @@ fn state(n: u64, role: Role, term: u64, kept: u64, log: Vec<(u64, u64)>) -> Even
 /// n1 leads and sends an entry to n2 and to n3. The last event that both depend on is n1's own step
 /// 3.
 fn two_stories() -> Vec<Line> {
-    let clock = Some("step".to_owned());
     lines(vec![
-        Event::Start { trace: 1, seed: 5, clock, nodes: vec![1, 2, 3], clients: vec![] },
+        Event::start(5, Some("step"), vec![1, 2, 3], vec![]),
         state(1, Role::Leader, 2, 0, vec![(1, 1), (2, 2)]),
         state(2, Role::Follower, 2, 0, vec![(1, 1)]),
         send(1, 2, 1, "Append"),
@@ -60,13 +59,14 @@ fn two_stories() -> Vec<Line> {
             what: "two logs differ".into(),
             facts: vec!["n2 has 2@2 at t=7ms".into(), "n3 has 2@1".into()],
             ops: vec![],
+            case: Vec::new(),
         },
     ])
 }
 
 #[test]
 fn the_first_line_counts_the_clients_that_come_later() {
-    let start = Event::Start { trace: 1, seed: 5, clock: None, nodes: vec![1], clients: vec![1] };
+    let start = Event::start(5, None, vec![1], vec![1]);
     let call = |client| Event::Call {
         op: 0,
         client,
@@ -85,6 +85,7 @@ fn the_result_of_a_small_case_is_at_its_last_event() {
         what: "`2AB.propose` breaks its contract in the last call of the case below".into(),
         facts: ["the contract says: ..".into(), "after that call: n1 leads".into()].into(),
         ops: Vec::new(),
+        case: Vec::new(),
     };
     let case = vec![state(1, Role::Leader, 2, 1, Vec::new()), send(1, 2, 1, "Append"), violation];
     assert_eq!(cause::find(&lines(case)).facts, [None, Some(1)]);
@@ -94,7 +95,7 @@ fn the_result_of_a_small_case_is_at_its_last_event() {
 fn the_cause_is_the_last_event_that_both_facts_depend_on() {
     let points = cause::find(&two_stories());
     // n1 sent to n2 first and then to n3, so both facts depend on the first send.
-    assert_eq!(points, Points { facts: vec![Some(7), Some(8)], cause: Some(3) });
+    assert_eq!(points, Points { facts: vec![Some(7), Some(8)], cause: Some(3), region: None });
     assert_eq!(cause::find(&[]), Points::default());
 }
 
@@ -118,6 +119,7 @@ fn an_attempt_is_found_by_its_number_and_a_tick_by_its_name() {
             what: "stale".into(),
             facts: vec!["a".into(), "b".into()],
             ops: vec![1, 2],
+            case: Vec::new(),
         },
     ]);
     assert_eq!(cause::find(&clients).facts, [Some(1), Some(3)]);
@@ -139,11 +141,12 @@ fn a_fact_without_a_time_is_placed_at_the_state_change_of_its_node() {
     if let Event::State { commit, .. } = &mut commits {
         *commit = 2;
     }
-    lines.insert(7, Line { t: 6_500, event: commits });
+    lines.insert(7, Line::new(6_500, commits));
     let end = lines.len() - 1;
     let say = |lines: &mut Vec<Line>, what: &str, facts: [&str; 2]| {
         let facts = facts.map(str::to_owned).to_vec();
-        lines[end].event = Event::Violation { what: what.to_owned(), facts, ops: vec![] };
+        lines[end].event =
+            Event::Violation { what: what.to_owned(), facts, ops: vec![], case: Vec::new() };
     };
     say(&mut lines, "", ["n1 leads; 2@2 is on n1 and n2", "now: n1@2 leader, last=2@2, commit=2"]);
     assert_eq!(cause::find(&lines).facts, [Some(8), Some(7)]);
@@ -220,4 +223,23 @@ fn a_trace_becomes_a_page_and_mistakes_are_explained() {
     course.grade(&["view", "--at", "3"]).ends(2).complains("--text");
     // The harness of the toy course writes no traces.
     course.grade(&["view", "last_put", "--no-open"]).ends(2).complains("wrote no trace");
+}
+
+#[test]
+fn the_facts_and_the_page_are_in_the_region_that_the_failure_names() {
+    let leads = |n, id| {
+        let mut event = state(n, Role::Leader, 2, 0, vec![(1, 1)]);
+        if let Event::State { region, .. } = &mut event {
+            *region = id;
+        }
+        event
+    };
+    let violation = Event::Violation {
+        what: "r110 has two leaders in term 2".into(),
+        facts: vec!["n1 leads".into(), "n2 leads".into()],
+        ops: Vec::new(),
+        case: Vec::new(),
+    };
+    let points = cause::find(&lines(vec![leads(1, 110), leads(2, 110), leads(1, 1), violation]));
+    assert_eq!((points.facts, points.region), (vec![Some(0), Some(1)], Some(110)));
 }

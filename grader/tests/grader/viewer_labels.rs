@@ -63,8 +63,7 @@ fn state(n: u64, region: u64, last: u64) -> Event {
 /// Creates a run in which n1 leads all regions, and sends each entry to all followers at once.
 fn broadcasts(nodes: u64, regions: u64) -> Vec<Line> {
     let all = (1..=nodes).collect();
-    let mut events =
-        vec![Event::Start { trace: 1, seed: 1, clock: None, nodes: all, clients: Vec::new() }];
+    let mut events = vec![Event::start(1, None, all, Vec::new())];
     for region in 1..=regions {
         events.extend((1..=nodes).map(|n| state(n, region, 0)));
     }
@@ -86,7 +85,7 @@ fn broadcasts(nodes: u64, regions: u64) -> Vec<Line> {
         }
         events.extend((2..=nodes).map(|n| Event::Deliver { n: 1, id: response(n) }));
     }
-    (0..).zip(events).map(|(at, event)| Line { t: at * 100, event }).collect()
+    (0..).zip(events).map(|(at, event)| Line::new(at * 100, event)).collect()
 }
 
 #[test]

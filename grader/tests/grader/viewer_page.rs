@@ -17,9 +17,9 @@ fn made_up(rounds: u64) -> Vec<Line> {
     let mut t = 0;
     let mut put = |event| {
         t += 37;
-        lines.push(Line { t, event });
+        lines.push(Line::new(t, event));
     };
-    put(Event::Start { trace: 1, seed: 7, clock: None, nodes: vec![1, 2, 3], clients: vec![1] });
+    put(Event::start(7, None, vec![1, 2, 3], vec![1]));
     for n in 1..=3 {
         put(Event::Open { n, life: 1 });
     }
@@ -79,7 +79,7 @@ fn made_up(rounds: u64) -> Vec<Line> {
         put(Event::Return { op, how: "ok".into(), text: "ok".into() });
     }
     let facts = vec![format!("n1 has committed {rounds}@1"), "n3 says something else".to_owned()];
-    put(Event::Violation { what: "two logs differ".into(), facts, ops: vec![] });
+    put(Event::Violation { what: "two logs differ".into(), facts, ops: vec![], case: Vec::new() });
     lines
 }
 

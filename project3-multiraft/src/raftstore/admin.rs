@@ -146,9 +146,16 @@ pub fn with_change(region: &Region, change: &ChangePeerRequest) -> Result<Region
         // while a new peer catches up. It would take the rise for someone else's change, and cancel
         // its plan.
         (kind, ..) => {
+            let member = |p: &proto::metapb::Peer| {
+                format!("{:?} {} on store {}", p.role(), p.id, p.store_id)
+            };
+            let members: Vec<String> = region.peers.iter().map(member).collect();
             return refuse(format!(
-                "{kind:?} of peer {} on store {}: region {} has {:?}",
-                peer.id, peer.store_id, region.id, region.peers
+                "{kind:?} of peer {} on store {}: region {} has {}",
+                peer.id,
+                peer.store_id,
+                region.id,
+                members.join(", ")
             ));
         }
     }

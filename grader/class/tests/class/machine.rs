@@ -35,6 +35,10 @@ struct Bytes;
 impl Protocol for Bytes {
     type Input = Vec<u8>;
     type Effect = u8;
+
+    fn describe(input: &Vec<u8>) -> String {
+        format!("{} bytes", input.len())
+    }
 }
 
 #[test]

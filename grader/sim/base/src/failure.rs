@@ -41,6 +41,9 @@ pub type Outcome<T = ()> = Result<T, Failure>;
 /// The words after a hole's id, if a failure says that this hole has broken a sentence of its contract.
 pub const BREAKS_ITS_CONTRACT: &str = "` breaks its contract";
 
+/// The beginning of such a failure's first fact, which is about no event.
+pub const QUOTES_A_CONTRACT: &str = "the contract says: ";
+
 /// The beginning of the one failure of small cases that is about all of them together.
 pub const NO_CASE_HAS_REACHED: &str = "no case has reached this sentence";
 

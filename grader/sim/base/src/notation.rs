@@ -1,4 +1,4 @@
-//! The text forms of bytes and times in traces and failures.
+//! The text forms of bytes, times and lists in traces and failures.
 
 use crate::cluster::protocol::Micros;
 use crate::failure::show;
@@ -21,4 +21,21 @@ pub fn at(time: Micros) -> String {
     } else {
         format!("t={ms}.{}ms", format!("{us:03}").trim_end_matches('0'))
     }
+}
+
+/// The largest number of items that [`list`] shows.
+const MAX_LISTED: usize = 6;
+
+/// Formats the first items of a list, and counts the others.
+pub fn list<T>(items: &[T], separator: &str, one: impl Fn(&T) -> String) -> String {
+    let mut shown: Vec<String> = items.iter().take(MAX_LISTED).map(one).collect();
+    if items.len() > MAX_LISTED {
+        shown.push(format!("and {} more", items.len() - MAX_LISTED));
+    }
+    shown.join(separator)
+}
+
+/// Returns a number with its noun, as in `1 store` and `3 stores`.
+pub fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

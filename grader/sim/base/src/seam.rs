@@ -24,12 +24,7 @@ pub trait Protocol: 'static {
     type Effect: Serialize + DeserializeOwned + Debug + Send + 'static;
 
     /// Describes an input in one line, as the call into the student's code that it causes.
-    fn describe(input: &Self::Input) -> String
-    where
-        Self: Sized,
-    {
-        crate::harness::exchange_trace::short(input)
-    }
+    fn describe(input: &Self::Input) -> String;
 }
 
 /// The code under test. It takes an input, changes its state, and returns its effects.

@@ -201,10 +201,11 @@ impl Played {
     #[must_use]
     pub fn with_trace(mut self, mut trace: crate::trace::Trace) -> Self {
         if let Some(stop) = self.stop.as_ref().filter(|stop| stop.cause != Cause::Wrong) {
-            trace.close(&match &stop.facts[..] {
+            let failure = match &stop.facts[..] {
                 [one, other] => Failure::broke(&stop.what, one, other),
                 _ => Failure::Ended { how: stop.what.clone() },
-            });
+            };
+            trace.close(&failure, &[]);
         }
         self.trace = trace.json();
         self

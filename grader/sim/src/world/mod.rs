@@ -164,13 +164,7 @@ impl<'w, 'a> World<'w, 'a> {
             setup,
         };
         let ids = world.setup.ids();
-        world.trace.line(0, || Traced::Start {
-            trace: 1,
-            seed,
-            clock: None,
-            nodes: ids.clone(),
-            clients: Vec::new(),
-        });
+        world.trace.line(0, || Traced::start(seed, None, ids.clone(), Vec::new()));
         for id in ids {
             let started = world.start(id);
             world.guard(started)?;
@@ -417,7 +411,7 @@ impl<'w, 'a> World<'w, 'a> {
             self.failed = Some(failure.clone());
             let (what, facts, ops) =
                 (failure.what(), failure.facts().to_vec(), self.blamed.clone());
-            self.trace.line(self.now, || Traced::Violation { what, facts, ops });
+            self.trace.line(self.now, || Traced::Violation { what, facts, ops, case: Vec::new() });
         }
         outcome
     }

@@ -293,7 +293,9 @@ impl Context<'_> {
             block("WARNING: these lines depend on more than the seed of the test:", &lines);
         }
         if self.in_full {
-            let last: Vec<&str> = world.last.iter().map(String::as_str).collect();
+            let wrapped = world.last.iter().map(|line| fit::event(line, self.paint.room(4)));
+            let wrapped: Vec<String> = wrapped.collect();
+            let last: Vec<&str> = wrapped.iter().flat_map(|event| event.lines()).collect();
             block("The last relevant lines of the trace:", &last);
         }
         if let Some(file) = &world.trace {

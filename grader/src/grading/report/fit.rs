@@ -68,6 +68,12 @@ pub(crate) fn hanging(line: &str, columns: usize) -> String {
     fill(words(line).iter().map(String::as_str), columns, margin)
 }
 
+/// Wraps a line of a trace. The further lines have a deep indent, so that each event stands out.
+pub(crate) fn event(line: &str, columns: usize) -> String {
+    const MARGIN: usize = 22;
+    fill(line.split_inclusive(' '), columns, MARGIN.min(columns / 3))
+}
+
 /// Breaks a line at any space. A word that is longer than a line stays whole, so that it can be copied.
 pub fn wrap(line: &str, columns: usize) -> Vec<String> {
     let wrapped = fill(line.split_inclusive(' '), columns, 0);

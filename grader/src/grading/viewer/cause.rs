@@ -9,12 +9,20 @@
 //! Facts are sentences. The names in a sentence identify its event: `n3`, `t=812.4ms` or
 //! `tick 41.20`. A violation can also name client operations. A fact without a time is about the
 //! last change of its nodes: a change of the role, the term or the log, or of the commit index if
-//! the fact is about that.
+//! the fact is about that. Any other fact, and each fact of a story, is found by its
+//! [other names](super::names).
 
 use std::collections::BTreeMap;
 
-use sim_base::failure::BREAKS_ITS_CONTRACT;
-use sim_base::trace::{Event, Line};
+use sim_base::failure::{BREAKS_ITS_CONTRACT, QUOTES_A_CONTRACT};
+use sim_base::trace::{Event, LaneName, Line, StepKind, render};
+
+use super::names::{Words, best};
+use super::without_time;
+
+/// A test checks a result at once, but the reason for its expectation may lie far back.
+const RESULT_HALVING_EVENTS: f64 = 30.0;
+const REASON_HALVING_EVENTS: f64 = 1_000.0;
 
 /// The events to mark in a trace.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -23,6 +31,8 @@ pub struct Points {
     pub facts: Vec<Option<usize>>,
     /// The last event that both facts depend on.
     pub cause: Option<usize>,
+    /// The first region that the failure names.
+    pub region: Option<u64>,
 }
 
 /// Finds the facts and the cause of the trace's violation. Returns nothing if there is no
@@ -31,16 +41,32 @@ pub fn find(lines: &[Line]) -> Points {
     let Some(end) = lines.iter().rposition(|l| matches!(l.event, Event::Violation { .. })) else {
         return Points::default();
     };
-    let Event::Violation { what, facts, ops } = &lines[end].event else {
+    let Event::Violation { what, facts, ops, .. } = &lines[end].event else {
         return Points::default();
     };
+    let region = named_region(&format!("{what} {}", facts.join(" ")), lines);
+    let texts = || -> Vec<Words> {
+        render(&lines[..end]).iter().map(|text| Words::of(without_time(text))).collect()
+    };
+    if let Event::Start { lanes, .. } = &lines[0].event
+        && !lanes.is_empty()
+    {
+        let facts = in_story(facts, &lines[..end], lanes, &texts());
+        return Points { facts, cause: None, region };
+    }
     // A small case ends with the wrong call, and its first fact quotes a contract.
     if what.contains(BREAKS_ITS_CONTRACT) {
-        return Points { facts: vec![None, end.checked_sub(1)], cause: None };
+        return Points { facts: vec![None, end.checked_sub(1)], cause: None, region };
     }
     let nodes = homes(&lines[..end]);
     let mut found: Vec<Option<usize>> =
-        facts.iter().map(|fact| event_of(fact, what, &lines[..end], &nodes)).collect();
+        facts.iter().map(|fact| event_of(fact, what, region, &lines[..end], &nodes)).collect();
+    if found.contains(&None) {
+        let (texts, all) = (texts(), Vec::from_iter(1..end));
+        for (place, fact) in found.iter_mut().zip(facts) {
+            *place = place.or_else(|| best(fact, &texts, &all, REASON_HALVING_EVENTS));
+        }
+    }
     // Client operations are identified exactly.
     for (place, op) in found.iter_mut().zip(ops) {
         if let Some(at) = attempt(*op, &lines[..end]) {
@@ -64,7 +90,50 @@ pub fn find(lines: &[Line]) -> Points {
         }
         _ => None,
     };
-    Points { facts: found, cause }
+    Points { facts: found, cause, region }
+}
+
+/// Finds the facts in a story. The first one says what the test has done or expects, so it is an
+/// input. The second one says what the code has done, so it is a later output; in doubt, the last step.
+fn in_story(
+    facts: &[String],
+    lines: &[Line],
+    lanes: &[LaneName],
+    texts: &[Words],
+) -> Vec<Option<usize>> {
+    let [reason, seen] = facts else { return vec![None; facts.len()] };
+    let is_subject = |n| lanes.iter().any(|lane| lane.subject && lane.n == n);
+    let (mut inputs, mut outputs) = (Vec::new(), Vec::new());
+    for (i, line) in lines.iter().enumerate() {
+        match line.event {
+            Event::Phase { .. } => (inputs, outputs) = (Vec::new(), Vec::new()),
+            Event::Step { kind: StepKind::Write | StepKind::Sync, .. } => {}
+            Event::Step { kind: StepKind::Fault, .. } => inputs.push(i),
+            Event::Step { to: Some(to), .. } if is_subject(to) => inputs.push(i),
+            _ => outputs.extend(line.event.node().filter(|n| is_subject(*n)).map(|_| i)),
+        }
+    }
+    // An input may have changed only the state.
+    let Some(&last) = outputs.last().max(inputs.last()) else { return vec![None, None] };
+    if reason.starts_with(QUOTES_A_CONTRACT) {
+        return vec![None, Some(last)];
+    }
+    let before = |end: usize| &inputs[..inputs.partition_point(|i| *i < end)];
+    let input = best(reason, texts, before(last), REASON_HALVING_EVENTS);
+    outputs.retain(|i| Some(*i) > input);
+    let output = best(seen, texts, &outputs, RESULT_HALVING_EVENTS).unwrap_or(last);
+    // A bare expectation is about the input before the wrong output.
+    let is_expectation = ["expected", "must", "requested"].iter().any(|w| reason.contains(w));
+    let asked = before(output).last().filter(|_| is_expectation);
+    vec![input.or(asked.copied()), Some(output)]
+}
+
+/// Returns the first region of the trace that a text names, as `r7` or as `region 7`.
+fn named_region(text: &str, lines: &[Line]) -> Option<u64> {
+    let text = text.replace("region ", "r");
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric());
+    let mut named = words.filter_map(|word| word.strip_prefix('r')?.parse().ok());
+    named.find(|id| lines.iter().any(|line| line.event.region() == Some(*id)))
 }
 
 /// The place of an event: a node or a client.
@@ -90,13 +159,22 @@ fn homes(lines: &[Line]) -> Vec<Option<Home>> {
 
 /// Returns the event that a sentence is about. If the sentence names no node, it is about the first
 /// node that the violation names.
-fn event_of(fact: &str, what: &str, lines: &[Line], homes: &[Option<Home>]) -> Option<usize> {
+fn event_of(
+    fact: &str,
+    what: &str,
+    region: Option<u64>,
+    lines: &[Line],
+    homes: &[Option<Home>],
+) -> Option<usize> {
     let mut nodes: Vec<u64> = named_nodes(fact).collect();
     if nodes.is_empty() {
         nodes.extend(named_nodes(what).next());
     }
     let node = nodes.first().copied();
-    let at_home = |i: &usize| node.is_none_or(|n| homes[*i] == Some(Home::Node(n)));
+    let region = named_region(fact, lines).or(region);
+    let is_in_region = |i: usize| region.zip(lines[i].event.region()).is_none_or(|(a, b)| a == b);
+    let at_home =
+        |i: &usize| node.is_none_or(|n| homes[*i] == Some(Home::Node(n))) && is_in_region(*i);
     match named_time(fact) {
         Some(time) => {
             // Take the last event up to this time, because a fact is stated after its event.
@@ -106,14 +184,15 @@ fn event_of(fact: &str, what: &str, lines: &[Line], homes: &[Option<Home>]) -> O
         }
         None => {
             node?;
-            let since = nodes.iter().filter_map(|n| changed(*n, fact.contains("commit"), lines));
+            let since =
+                nodes.iter().filter_map(|n| changed(*n, region, fact.contains("commit"), lines));
             since.max().or_else(|| (0..lines.len()).rev().find(at_home))
         }
     }
 }
 
 /// Returns the last change of a node's state that a failure can be about.
-fn changed(node: u64, commit_too: bool, lines: &[Line]) -> Option<usize> {
+fn changed(node: u64, of: Option<u64>, commit_too: bool, lines: &[Line]) -> Option<usize> {
     let mut last = None;
     let mut before = None;
     for (i, line) in lines.iter().enumerate() {
@@ -121,7 +200,7 @@ fn changed(node: u64, commit_too: bool, lines: &[Line]) -> Option<usize> {
         else {
             continue;
         };
-        if *n != node {
+        if *n != node || of.is_some_and(|of| of != *region) {
             continue;
         }
         let now = (*region, *role, *term, *end, if commit_too { *commit } else { 0 });

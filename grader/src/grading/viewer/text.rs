@@ -1,13 +1,14 @@
-//! Shows a trace as text: a summary, the leaders and faults, the client operations, the logs at one
-//! moment, and the events.
+//! Shows a trace as text: a summary, the leaders and faults, the client operations, the logs and
+//! tables at one moment, and the events.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use sim_base::cluster::protocol::Role;
-use sim_base::trace::{Event, Line, moment, render};
+use sim_base::trace::{Event, LaneName, Line, Row, moment, render};
 
-use super::{Shown, cause};
+use super::{Shown, cause, without_time};
+use crate::grading::report::fit;
 
 /// The parts of a trace to show.
 #[derive(Debug, Clone, Default)]
@@ -23,6 +24,8 @@ pub struct Wanted {
     pub find: Vec<String>,
     /// Show only this many events up to `at` (default: all events).
     pub last: Option<usize>,
+    /// The width of the terminal, at which the lines of events and tables are wrapped.
+    pub columns: Option<usize>,
 }
 
 /// Renders the trace as text.
@@ -36,6 +39,8 @@ pub fn twin(shown: &Shown, wanted: &Wanted) -> String {
     leaders(&mut out, &shown.lines, &told);
     clients(&mut out, &shown.lines);
     logs(&mut out, &shown.lines, at);
+    let columns = wanted.columns.unwrap_or(usize::MAX);
+    tables(&mut out, &shown.lines, at, columns);
     let _ = writeln!(out, "Events");
     let mut events: Vec<usize> =
         (0..told.len()).filter(|i| passes(&shown.lines[*i], &told[*i], wanted)).collect();
@@ -44,7 +49,8 @@ pub fn twin(shown: &Shown, wanted: &Wanted) -> String {
         events.drain(..events.len().saturating_sub(last));
     }
     for i in events {
-        let _ = writeln!(out, "{} {:>6}  {}", mark(i, at, &points), i + 1, told[i]);
+        let line = format!("{} {:>6}  {}", mark(i, at, &points), i + 1, told[i]);
+        let _ = writeln!(out, "{}", fit::event(&line, columns));
     }
     out
 }
@@ -61,14 +67,47 @@ fn mark(i: usize, at: usize, points: &cause::Points) -> char {
 
 fn passes(line: &Line, told: &str, wanted: &Wanted) -> bool {
     let node = wanted.node.is_none_or(|n| line.event.node() == Some(n));
-    let region = wanted.region.is_none_or(|r| match &line.event {
-        Event::Send { region, .. } | Event::State { region, .. } | Event::Gone { region, .. } => {
-            *region == r
+    let region = wanted.region.is_none_or(|r| line.event.region() == Some(r));
+    // A number is a time only in a search that says so.
+    let has = |word: &String| {
+        let is_time = ["t=", "tick ", "step "].iter().any(|start| word.starts_with(start));
+        let text = if is_time { told } else { without_time(told) };
+        text.to_lowercase().contains(&word.to_lowercase())
+    };
+    node && region && wanted.find.iter().all(has)
+}
+
+/// Lists the tables of a story after the event `at`. A long table shows its last changes.
+fn tables(out: &mut String, lines: &[Line], at: usize, columns: usize) {
+    const MAX_ROWS: usize = 12;
+    let mut tables: BTreeMap<&str, BTreeMap<&str, (usize, &Row)>> = BTreeMap::new();
+    for (age, row) in lines.iter().take(at + 1).flat_map(|line| &line.rows).enumerate() {
+        tables.entry(&row.table).or_default().insert(&row.key, (age, row));
+    }
+    for (title, rows) in tables {
+        let mut rows: Vec<_> =
+            rows.into_values().filter(|(_, row)| !row.cells.is_empty()).collect();
+        if rows.is_empty() {
+            continue;
         }
-        _ => false,
-    });
-    let told = told.to_lowercase();
-    node && region && wanted.find.iter().all(|word| told.contains(&word.to_lowercase()))
+        let _ = writeln!(out, "{title}, after event {}", at + 1);
+        rows.sort_by_key(|(age, _)| *age);
+        let earlier = rows.len().saturating_sub(MAX_ROWS);
+        if earlier > 0 {
+            let _ = writeln!(out, "    ({earlier} rows with earlier changes are not shown)");
+        }
+        for (_, Row { key, cells, .. }) in &rows[earlier..] {
+            let filled = cells.iter().filter(|(_, text)| !text.is_empty());
+            let cells: Vec<String> =
+                filled.map(|(column, text)| format!("{column}: {text}")).collect();
+            let _ = writeln!(
+                out,
+                "{}",
+                fit::event(&format!("    {key}  {}", cells.join("; ")), columns)
+            );
+        }
+        out.push('\n');
+    }
 }
 
 fn story(out: &mut String, shown: &Shown, points: &cause::Points, told: &[String]) {
@@ -76,14 +115,22 @@ fn story(out: &mut String, shown: &Shown, points: &cause::Points, told: &[String
     if !shown.about.is_empty() {
         let _ = writeln!(out, "  {}", shown.about);
     }
-    if let Some(Event::Violation { what, facts, .. }) =
+    if let Some(Event::Violation { what, facts, case, .. }) =
         shown.violation().map(|i| &shown.lines[i].event)
     {
         let _ = writeln!(out, "  broke   {what}");
         for (at, fact) in facts.iter().enumerate() {
             let place = points.facts.get(at).copied().flatten();
-            let place = place.map_or_else(String::new, |i| format!(" (event {})", i + 1));
+            let place =
+                place.map_or(" (not about one event)".into(), |i| format!(" (event {})", i + 1));
             let _ = writeln!(out, "  {}       {fact}{place}", if at == 0 { 'A' } else { 'B' });
+        }
+        for line in case {
+            let _ = writeln!(
+                out,
+                "  case    {}",
+                line.split_whitespace().collect::<Vec<_>>().join(" ")
+            );
         }
         if let Some(i) = points.cause {
             let _ = writeln!(out, "  C       both depend on event {}: {}", i + 1, told[i].trim());
@@ -172,6 +219,19 @@ struct Peer {
     log: BTreeMap<u64, u64>,
 }
 
+/// Returns the lanes of a story. Other traces have none.
+fn lanes(lines: &[Line]) -> &[LaneName] {
+    match lines.first().map(|line| &line.event) {
+        Some(Event::Start { lanes, .. }) => lanes,
+        _ => &[],
+    }
+}
+
+fn lane_name(lines: &[Line], n: u64) -> String {
+    let lane = lanes(lines).iter().find(|lane| lane.n == n);
+    lane.map_or(format!("n{n}"), |lane| lane.name.clone())
+}
+
 fn logs(out: &mut String, lines: &[Line], at: usize) {
     const COLUMNS: u64 = 20;
     let mut peers: BTreeMap<(u64, u64), Peer> = BTreeMap::new();
@@ -204,6 +264,8 @@ fn logs(out: &mut String, lines: &[Line], at: usize) {
                 };
             }
             Event::Gone { n, region } => drop(peers.remove(&(*region, *n))),
+            // A story that starts over keeps none of its peers.
+            Event::Phase { .. } if !lanes(lines).is_empty() => peers.clear(),
             _ => {}
         }
     }
@@ -212,8 +274,8 @@ fn logs(out: &mut String, lines: &[Line], at: usize) {
     for region in regions {
         let of: Vec<(u64, &Peer)> =
             peers.iter().filter(|((r, _), _)| *r == region).map(|((_, n), p)| (*n, p)).collect();
-        let last = of.iter().filter_map(|(_, p)| p.log.keys().next_back()).max().copied();
-        let last = last.unwrap_or(1);
+        let end = |peer: &Peer| peer.log.keys().next_back().copied().unwrap_or(peer.truncated);
+        let last = of.iter().map(|(_, peer)| end(peer)).fold(1, u64::max);
         let first = (last + 1).saturating_sub(COLUMNS).max(1);
         let _ = writeln!(
             out,
@@ -231,7 +293,7 @@ fn logs(out: &mut String, lines: &[Line], at: usize) {
                 None => "  - ".to_owned(),
             };
             let row: String = (first..=last).map(cell).collect();
-            let name = format!("n{n}@{} {}", peer.term, peer.role);
+            let name = format!("{}@{} {}", lane_name(lines, n), peer.term, peer.role);
             let _ = writeln!(
                 out,
                 "  {name:<18}{row}  commit={} applied={} durable={}",

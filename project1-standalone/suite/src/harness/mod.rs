@@ -2,5 +2,7 @@
 //!
 //! You can skip this folder. The graded tests are in the folders of the stages.
 
+pub(crate) mod describe;
+mod narrator;
 pub mod protocol;
 pub mod world;

@@ -14,6 +14,10 @@ pub struct Standalone;
 impl Protocol for Standalone {
     type Input = Input;
     type Effect = Effect;
+
+    fn describe(input: &Input) -> String {
+        super::describe::input(input)
+    }
 }
 
 /// The storage under the handlers.

@@ -11,7 +11,10 @@ use sim::failure::{Failure, Outcome, show};
 use sim::harness::Run;
 use sim::link::Link;
 use sim::rng::Rng;
+use sim::trace::Story;
 
+use crate::harness::describe::{self, Brief};
+use crate::harness::narrator::{Narrator, STORE};
 use crate::harness::protocol::{
     Backend, Cf, Change, Effect, Fault, Input, Move, Pair, Standalone, StorageError,
 };
@@ -28,14 +31,15 @@ pub struct Kv<'w, 'a> {
     pub disk: DiskImage,
     /// The disk operations of the last input.
     pub last_ops: Vec<DiskOp>,
+    narrator: Narrator,
 }
 
 /// The raw calls, with the response type of each request.
-pub trait Call: Message + std::fmt::Debug {
+pub trait Call: Message + Brief {
     /// The name of the RPC.
     const METHOD: &'static str;
     /// The type of the response.
-    type Response: Message + Default + std::fmt::Debug;
+    type Response: Message + Default + Brief;
 }
 
 macro_rules! calls {
@@ -43,6 +47,18 @@ macro_rules! calls {
         $(impl Call for kvrpcpb::$request {
             const METHOD: &'static str = $method;
             type Response = kvrpcpb::$response;
+        }
+
+        impl Brief for kvrpcpb::$request {
+            fn brief(&self) -> String {
+                describe::request($method, &self.encode_to_vec()).text
+            }
+        }
+
+        impl Brief for kvrpcpb::$response {
+            fn brief(&self) -> String {
+                describe::response($method, &self.encode_to_vec()).text
+            }
         })+
     };
 }
@@ -78,7 +94,9 @@ impl<'w, 'a> Kv<'w, 'a> {
 
     fn start(run: &'w mut World<'a>, backend: Backend) -> Outcome<Self> {
         let link = run.start()?;
-        let mut kv = Kv { run, link, backend, disk: DiskImage::default(), last_ops: Vec::new() };
+        run.tell(Story::start_over);
+        let (disk, narrator) = (DiskImage::default(), Narrator::default());
+        let mut kv = Kv { run, link, backend, disk, last_ops: Vec::new(), narrator };
         kv.open(Vec::new())?;
         Ok(kv)
     }
@@ -93,8 +111,19 @@ impl<'w, 'a> Kv<'w, 'a> {
         &mut self.run.rng
     }
 
-    /// Kills the store and starts it again on `disk`.
-    pub(crate) fn restart_on(&mut self, disk: Vec<u8>) -> Outcome {
+    /// Stops the store and starts it again. Its disk keeps all writes.
+    pub(crate) fn restart(&mut self) -> Outcome {
+        self.run.tell(|story| story.note(STORE, "stops, and its disk keeps all writes"));
+        self.restart_on(self.disk.all())
+    }
+
+    /// Cuts the power, and starts the store again on `disk`. `loss` says what the disk has lost.
+    pub(crate) fn cut_to(&mut self, disk: Vec<u8>, loss: &str) -> Outcome {
+        self.run.tell(|story| story.power_cut(STORE, loss));
+        self.restart_on(disk)
+    }
+
+    fn restart_on(&mut self, disk: Vec<u8>) -> Outcome {
         self.link = self.run.start()?;
         self.disk = DiskImage::of(disk.clone());
         self.open(disk)
@@ -103,14 +132,14 @@ impl<'w, 'a> Kv<'w, 'a> {
     /// Simulates a power failure that loses all unsynced data, and restarts the store.
     pub(crate) fn power_cut(&mut self) -> Outcome {
         let disk = self.disk.synced().to_vec();
-        self.restart_on(disk)
+        self.cut_to(disk, "loses all unsynced writes")
     }
 
     /// Simulates a power failure that loses a random part of the unsynced data, and restarts the
     /// store.
     pub fn crash(&mut self) -> Outcome {
         let disk = self.disk.crash(&mut self.run.rng);
-        self.restart_on(disk)
+        self.cut_to(disk, "loses a random part of the unsynced writes")
     }
 
     /// Sends an input, applies the disk operations to [`Kv::disk`], and returns the other effects.
@@ -118,7 +147,10 @@ impl<'w, 'a> Kv<'w, 'a> {
         self.run.count_input();
         let mut effects = Vec::new();
         self.last_ops.clear();
-        for effect in self.link.exchange(input)? {
+        self.run.tell(|story| self.narrator.input(story, &input));
+        let all = self.link.exchange(input)?;
+        self.run.tell(|story| self.narrator.effects(story, &all));
+        for effect in all {
             match effect {
                 Effect::Disk(op) => {
                     self.last_ops.push(op.clone());
@@ -238,11 +270,11 @@ impl<'w, 'a> Kv<'w, 'a> {
     /// # Errors
     /// See [`Kv::in_memory`]. Also fails if the answer is a gRPC status.
     pub fn call<C: Call>(&mut self, request: C) -> Outcome<C::Response> {
-        let text = format!("{request:?}");
+        let text = request.brief();
         self.try_call(request)?.map_err(|status| {
             Failure::broke(
                 format!("{} ended in a gRPC status instead of a response", C::METHOD),
-                format!("asked:  {}", short(&text)),
+                format!("asked:  {text}"),
                 format!("status: {}", status.text),
             )
         })
@@ -303,13 +335,6 @@ fn expect_ok<T>(what: &str, result: Result<T, StorageError>) -> Outcome<T> {
             format!("it returned the error: {}", error.text),
         )
     })
-}
-
-fn short(text: &str) -> String {
-    match text.char_indices().nth(300) {
-        Some((at, _)) => format!("{}...", &text[..at]),
-        None => text.to_owned(),
-    }
 }
 
 /// Returns the engine key of a raw key (see `keys.rs`).

@@ -9,6 +9,7 @@ use proto::kvrpcpb::{
 use sim::disk::UNREADABLE;
 use sim::failure::{Failure, Outcome};
 
+use crate::harness::describe::Brief;
 use crate::harness::protocol::{Cf, Change, Fault, Standalone};
 use crate::harness::world::{Call, Kv, World, raw_key, raw_pair};
 
@@ -128,7 +129,7 @@ fn raw_get_refuses_in_its_error_field(run: &mut World) -> Outcome {
     Err(Failure::broke(
         "RawGet refuses a key of the longest allowed length",
         format!("a key may have {MAX_KEY} bytes"),
-        format!("the answer is {response:?}"),
+        format!("the answer is {}", response.brief()),
     ))
 }
 
@@ -231,7 +232,7 @@ fn raw_scan_refuses_in_its_first_pair(run: &mut World) -> Outcome {
         return Err(Failure::broke(
             "a valid RawScan is not answered with the pairs of its range",
             "the range holds k=v, and nothing is wrong with the request",
-            format!("the answer is {seen:?}"),
+            format!("the answer is {}", seen.brief()),
         ));
     }
     let request = RawScanRequest { cf: "nonsense".into(), ..request };
@@ -364,7 +365,7 @@ where
     Err(Failure::broke(
         format!("{} does not pass on a region error", C::METHOD),
         "the storage said: not leader, the leader is on store 42",
-        format!("the answer is {response:?}"),
+        format!("the answer is {}", response.brief()),
     ))
 }
 
@@ -397,7 +398,7 @@ fn expect_disk_error<C: Call>(kv: &mut Kv, request: C) -> Outcome {
         Ok(response) => Err(Failure::broke(
             format!("{} answers as if the disk worked", C::METHOD),
             "the storage reported a disk error",
-            format!("the answer is {response:?}"),
+            format!("the answer is {}", response.brief()),
         )),
     }
 }

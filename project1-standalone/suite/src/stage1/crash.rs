@@ -71,7 +71,7 @@ fn a_batch_survives_a_crash_as_a_whole_or_not_at_all(run: &mut World) -> Outcome
         let mut disk = before.clone();
         ops[..cut].iter().cloned().for_each(|op| disk.apply(op));
         let bytes = disk.crash(kv.rng());
-        kv.restart_on(bytes)?;
+        kv.cut_to(bytes, &format!("at step {cut} of {} of the last commit", ops.len()))?;
         let mut state = Vec::new();
         for cf in CFS {
             state.push(kv.get_now(cf, b"k")?);
@@ -110,8 +110,7 @@ fn a_restart_finds_everything(run: &mut World) -> Outcome {
     for cf in CFS {
         kv.write(keys.iter().map(|key| put(cf, key, &format!("{cf:?} {key}"))).collect())?;
     }
-    let disk = kv.disk.all();
-    kv.restart_on(disk)?;
+    kv.restart()?;
     for cf in CFS {
         for key in &keys {
             let seen = kv.get_now(cf, key.as_bytes())?;

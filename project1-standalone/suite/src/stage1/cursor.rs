@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use sim::failure::{Failure, Outcome, show};
 
+use crate::harness::describe;
 use crate::harness::protocol::{CFS, Cf, Change, Move, Pair, Standalone};
 use crate::harness::world::{Kv, World, show_pairs};
 
@@ -63,7 +64,11 @@ fn check(
     }
     let way = if reverse { "in reverse" } else { "forwards" };
     let seeks = moves.iter().any(|step| matches!(step, Move::Seek(_)));
-    let how = if seeks { format!(" with these moves: {moves:?}") } else { String::new() };
+    let how = if seeks {
+        format!(" with these moves: {}", describe::moves(&moves))
+    } else {
+        String::new()
+    };
     Err(Failure::broke(
         format!("a cursor over {cf:?} [{}, {}) {way} is wrong{how}", show(start), show(end)),
         format!("expected from the data: {}", flat(&expected)),

@@ -4,6 +4,7 @@ use prost::Message;
 use proto::kvrpcpb::{RawCasRequest, RawDeleteRequest, RawGetRequest, RawPutRequest};
 use sim::failure::{Failure, Outcome, show};
 
+use crate::harness::describe::{self, Brief};
 use crate::harness::protocol::{Cf, Effect, Input, Standalone};
 use crate::harness::world::{Call, Kv, World, cf_name, raw_key, raw_pair};
 
@@ -35,7 +36,7 @@ fn a_swap_can_delete_the_key(run: &mut World) -> Outcome {
             return Err(Failure::broke(
                 "a compare-and-swap with `delete` is wrong",
                 format!("k held \"a\", and was to be deleted if it held {}", show(expected)),
-                format!("the answer was {seen:?}, and k holds {found:?} now"),
+                format!("the answer was `{}`, and k is {} now", seen.brief(), there.brief()),
             ));
         }
     }
@@ -67,9 +68,11 @@ fn a_swap_happens_only_if_the_value_is_the_expected_one(run: &mut World) -> Outc
             return Err(Failure::broke(
                 "a compare-and-swap answers wrongly",
                 format!(
-                    "the key held {found:?}, the client expected {expected:?}, so swapped must be {swapped}"
+                    "the key was {}, the client expected {}, so swapped must be {swapped}",
+                    describe::value(found),
+                    describe::value(expected)
                 ),
-                format!("it answered {seen:?}"),
+                format!("it answered {}", seen.brief()),
             ));
         }
     }
@@ -98,7 +101,7 @@ fn only_one_concurrent_swap_wins(run: &mut World) -> Outcome {
         let [winner] = winners[..] else {
             return Err(Failure::broke(
                 "two clients swapped the same value, or none did",
-                format!("4 clients expected {present:?} at once"),
+                format!("4 clients expected {} at once", describe::value(present.as_deref())),
                 format!("{} of them got the answer that the swap succeeded", winners.len()),
             ));
         };
@@ -197,7 +200,7 @@ fn a_swap_computed_in_an_older_term_is_refused(run: &mut World) -> Outcome {
     Err(Failure::broke(
         "a compare-and-swap does not pass on the term of its reader",
         "the storage is in term 7 and refuses writes that were computed in another",
-        format!("the swap was answered {answer:?}, then {wrong:?}"),
+        format!("the swap was answered `{}`, then `{}`", answer.brief(), wrong.brief()),
     ))
 }
 

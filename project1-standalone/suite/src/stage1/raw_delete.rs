@@ -3,6 +3,7 @@
 use proto::kvrpcpb::{RawDeleteRequest, RawDeleteResponse, RawGetRequest};
 use sim::failure::{Failure, Outcome, show};
 
+use crate::harness::describe::Brief;
 use crate::harness::protocol::{CFS, Cf, Standalone};
 use crate::harness::world::{Kv, World, raw_key, raw_pair};
 
@@ -18,7 +19,7 @@ fn delete(kv: &mut Kv, cf: &str, key: &[u8]) -> Outcome {
     Err(Failure::broke(
         "a valid RawDelete was not accepted",
         format!("asked to delete {} in {cf:?}", show(key)),
-        format!("answered: {seen:?}, where every field should be empty"),
+        format!("answered: {}, where every field should be empty", seen.brief()),
     ))
 }
 
@@ -94,6 +95,6 @@ fn a_get_after_a_delete_finds_nothing(run: &mut World) -> Outcome {
     Err(Failure::broke(
         "RawGet finds a deleted key",
         "RawDelete of \"k\" was answered",
-        format!("RawGet returns {seen:?}"),
+        format!("RawGet returns {}", seen.brief()),
     ))
 }

@@ -3,13 +3,14 @@
 use proto::kvrpcpb::{RawGetRequest, RawPutRequest, RawPutResponse};
 use sim::failure::{Failure, Outcome, show};
 
+use crate::harness::describe::Brief;
 use crate::harness::protocol::{Cf, Standalone};
 use crate::harness::world::{Kv, World, raw_key, raw_pair, raw_value, show_value};
 
 holes::graded_tests!(Standalone);
 
 fn put(kv: &mut Kv, request: RawPutRequest) -> Outcome {
-    let text = format!("{request:?}");
+    let text = request.brief();
     let seen = kv.call(request)?;
     if seen == RawPutResponse::default() {
         return Ok(());
@@ -17,7 +18,7 @@ fn put(kv: &mut Kv, request: RawPutRequest) -> Outcome {
     Err(Failure::broke(
         "a valid RawPut was not accepted",
         format!("asked: {text}"),
-        format!("answered: {seen:?}, where every field should be empty"),
+        format!("answered: {}, where every field should be empty", seen.brief()),
     ))
 }
 
@@ -112,7 +113,7 @@ fn a_get_after_a_put_returns_it(run: &mut World) -> Outcome {
             return Err(Failure::broke(
                 "RawGet does not return what RawPut was told to store",
                 format!("put {}={}", show(&key), show(&value)),
-                format!("got {seen:?}"),
+                format!("got {}", seen.brief()),
             ));
         }
     }

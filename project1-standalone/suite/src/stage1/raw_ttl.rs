@@ -5,6 +5,7 @@ use proto::kvrpcpb::{
 };
 use sim::failure::{Failure, Outcome, show};
 
+use crate::harness::describe::Brief;
 use crate::harness::protocol::Standalone;
 use crate::harness::world::{Kv, World};
 
@@ -87,6 +88,6 @@ fn an_expired_value_can_be_swapped_as_absent(run: &mut World) -> Outcome {
     Err(Failure::broke(
         "an expired value is present for compare-and-swap",
         "the value expired in this second",
-        format!("a swap that expects no value is answered {seen:?}"),
+        format!("a swap that expects no value is answered {}", seen.brief()),
     ))
 }

@@ -2,6 +2,7 @@
 
 use sim::failure::{Failure, Outcome, show};
 
+use crate::harness::describe;
 use crate::harness::protocol::{CFS, Cf, Change, Move, Standalone};
 use crate::harness::world::{Kv, World, show_value};
 
@@ -46,8 +47,9 @@ fn a_new_store_is_empty(run: &mut World) -> Outcome {
                 "a new store is not empty",
                 "nothing was ever written to it",
                 format!(
-                    "{cf:?} holds k={}, and a cursor finds {pairs:?}",
-                    show_value(value.as_ref())
+                    "{cf:?} holds k={}, and a cursor finds {}",
+                    show_value(value.as_ref()),
+                    describe::walk(&pairs)
                 ),
             ));
         }

@@ -10,18 +10,22 @@
 //! as Readys and writes. A bench never asks for the state, because that would be a further input.
 //! It only notes the state when an answer shows it. So `before` is the last state that was seen
 //! before the latest call, and all calls since then follow it.
+//!
+//! The story of a trace has the same texts, for the whole run.
 
 use std::collections::VecDeque;
 
 use prost::Message as _;
 use proto::eraftpb::{self, ConfChange, EntryType, MessageType};
+use proto::errorpb;
 use proto::raft_cmdpb::{AdminRequest, RaftCmdRequest, Request};
 use sim::failure::show;
 use sim::history::boundary;
+use sim::notation::list;
 
 use super::dialect;
 
-/// The largest number of calls, follow-ups or items of a list that a failure shows.
+/// The largest number of calls or follow-ups that a failure shows.
 const MAX_SHOWN: usize = 6;
 
 /// See the module.
@@ -109,17 +113,13 @@ impl Call {
     }
 }
 
-/// Formats the first items of a list, and counts the others.
-pub fn list<T>(items: &[T], separator: &str, one: impl Fn(&T) -> String) -> String {
-    let mut shown: Vec<String> = items.iter().take(MAX_SHOWN).map(one).collect();
-    if items.len() > MAX_SHOWN {
-        shown.push(format!("and {} more", items.len() - MAX_SHOWN));
-    }
-    shown.join(separator)
-}
-
 /// Formats a Raft message: `n2 -> n1 Append term=7 base=7@6 [8@7] commit=8`.
 pub fn message(message: &eraftpb::Message) -> String {
+    format!("n{} -> n{} {}", message.from, message.to, content(message))
+}
+
+/// Formats a Raft message without its sender and its receiver.
+pub fn content(message: &eraftpb::Message) -> String {
     let kind = message.msg_type().as_str_name().trim_start_matches("Msg");
     let fields = match message.msg_type() {
         MessageType::MsgAppend => {
@@ -133,7 +133,7 @@ pub fn message(message: &eraftpb::Message) -> String {
         MessageType::MsgRequestVoteResponse if !message.reject => format!("term={}", message.term),
         _ => dialect::describe(message),
     };
-    format!("n{} -> n{} {kind} {fields}", message.from, message.to)
+    format!("{kind} {fields}")
 }
 
 fn log_entry(logged: &eraftpb::Entry) -> String {
@@ -171,7 +171,8 @@ fn write(request: &Request) -> String {
     }
 }
 
-fn admin(request: &AdminRequest) -> String {
+/// Formats an admin command.
+pub(crate) fn admin(request: &AdminRequest) -> String {
     let kind = request.cmd_type();
     if let Some(change) = &request.change_peer {
         let peer = change.peer.unwrap_or_default();
@@ -179,9 +180,25 @@ fn admin(request: &AdminRequest) -> String {
     } else if let Some(splits) = &request.splits {
         let keys = list(&splits.requests, " and ", |split| boundary(&split.split_key));
         format!("{kind:?} at {keys}")
+    } else if let Some(transfer) = &request.transfer_leader {
+        let peer = transfer.peer.unwrap_or_default();
+        format!("{kind:?} to {} on s{}", peer.id, peer.store_id)
     } else if let Some(compact) = &request.compact_log {
         format!("{kind:?} up to {}@{}", compact.compact_index, compact.compact_term)
     } else {
         format!("{kind:?}")
     }
+}
+
+/// Returns the name of a region error, if the contracts of the course name it.
+pub fn error_kind(error: &errorpb::Error) -> Option<&'static str> {
+    let kinds = [
+        (error.region_not_found.is_some(), "RegionNotFound"),
+        (error.mismatch_peer_id.is_some(), "MismatchPeerId"),
+        (error.not_leader.is_some(), "NotLeader"),
+        (error.stale_command.is_some(), "StaleCommand"),
+        (error.epoch_not_match.is_some(), "EpochNotMatch"),
+        (error.key_not_in_region.is_some(), "KeyNotInRegion"),
+    ];
+    kinds.into_iter().find_map(|(is_set, kind)| is_set.then_some(kind))
 }

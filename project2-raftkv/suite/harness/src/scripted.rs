@@ -18,6 +18,7 @@ use sim::failure::{Failure, Outcome};
 use sim::harness::Run;
 use sim::link::Link;
 use sim::seam::Protocol;
+use sim::trace::Story;
 
 use crate::call_log::CallLog;
 use crate::scripted_calls;
@@ -43,6 +44,10 @@ pub struct Handoff;
 impl Protocol for Handoff {
     type Input = Input;
     type Effect = Result<Report, Stop>;
+
+    fn describe(input: &Input) -> String {
+        scripted_calls::call(input)
+    }
 }
 
 /// An input from the judge.
@@ -208,12 +213,19 @@ pub struct Subjects<'w, 'a> {
 impl<'w, 'a> Subjects<'w, 'a> {
     pub fn new(run: &'w mut Tester<'a>) -> Outcome<Self> {
         let link = run.start()?;
+        run.tell(Story::start_over);
         Ok(Subjects { run, link, calls: None })
     }
 
     /// Begins a case in this state. A failure and its replay show only the calls from here on.
     pub fn begin_case(&mut self, state: impl Into<String>) {
         sim::contract::begin_small_case();
+        self.run.tell(Story::start_over);
+        self.begin(state.into());
+    }
+
+    fn begin(&mut self, state: String) {
+        self.run.tell(|story| story.note(scripted_calls::TEST, &format!("before: {state}")));
         self.calls = Some(CallLog::new(state));
     }
 
@@ -272,11 +284,18 @@ impl<'w, 'a> Subjects<'w, 'a> {
 
     fn try_ask(&mut self, input: Input) -> Outcome<Result<Report, Stop>> {
         self.run.count_input();
-        let first_log = || CallLog::new(scripted_calls::first_state(&input));
-        let calls = self.calls.get_or_insert_with(first_log);
-        scripted_calls::note(calls, &input);
-        self.run.describe_state(calls.facts());
-        Ok(self.link.exchange(input)?.pop().unwrap_or_else(|| Err("no answer".into())))
+        if self.calls.is_none() {
+            self.begin(scripted_calls::first_state(&input));
+        }
+        if let Some(calls) = &mut self.calls {
+            scripted_calls::note(calls, &input);
+            self.run.describe_state(calls.facts());
+        }
+        let subject = scripted_calls::subject(&input);
+        self.run.tell(|story| scripted_calls::tell_input(story, &input));
+        let report = self.link.exchange(input)?.pop().unwrap_or_else(|| Err("no answer".into()));
+        self.run.tell(|story| scripted_calls::tell_report(story, subject, &report));
+        Ok(report)
     }
 
     fn ask(&mut self, input: Input) -> Outcome<Report> {

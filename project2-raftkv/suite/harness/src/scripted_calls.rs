@@ -1,8 +1,18 @@
-//! Describes the inputs of the handoff tests for their [`CallLog`].
+//! Describes the inputs and reports of the handoff tests, for their [`CallLog`] and their story.
 
-use super::call_log::CallLog;
-use super::scripted::{Input, Job, PEER, REGION, STORE, TERM, ToPeer, ToStore};
-use super::unit::describe::{entries, message};
+use sim::failure::show;
+use sim::notation::{count, list};
+use sim::trace::{Party, Story};
+
+use super::call_log::{self, CallLog};
+use super::scripted::{Input, Job, PEER, REGION, Report, STORE, TERM, ToPeer, ToStore};
+use super::unit::describe::{entries, message, snapshot};
+use super::unit::narrator::{self, refusal};
+use super::unit::protocol::Stop;
+
+pub(super) const TEST: Party = Party::Caller("test");
+
+const REPORTS: &str = "Reported so far";
 
 /// Returns the state in which the subject of this input begins.
 pub(super) fn first_state(input: &Input) -> String {
@@ -18,63 +28,156 @@ pub(super) fn first_state(input: &Input) -> String {
 /// Notes an input.
 pub(super) fn note(log: &mut CallLog, input: &Input) {
     match input {
-        Input::Peer(input) => to_peer(log, input),
-        Input::Store(input) => to_store(log, input),
-        Input::Job(job, failing) => {
+        Input::Store(ToStore::Get(_)) => {}
+        Input::Store(ToStore::Poll | ToStore::Settle)
+        | Input::Peer(
+            ToPeer::Installed(_) | ToPeer::Persisted | ToPeer::Answer | ToPeer::Applied,
+        ) => log.follow_up(call(input)),
+        Input::Job(..) => {
             // Each job gets new files.
             log.saw(first_state(input));
-            log.call(match failing {
-                0 => function(*job).to_owned(),
-                nth => format!("{}; read or sync number {nth} fails", function(*job)),
-            });
+            log.call(call(input));
         }
+        _ => log.call(call(input)),
     }
 }
 
-fn to_peer(log: &mut CallLog, input: &ToPeer) {
+/// Formats an input as the call that it causes.
+pub(super) fn call(input: &Input) -> String {
     match input {
-        ToPeer::Check(header) => log.call(format!("Peer::check({header})")),
-        ToPeer::DeleteRange(start, end) => {
-            log.call(format!("Peer::propose(delete [{start}, {end}))"));
+        Input::Peer(input) => to_peer(input),
+        Input::Store(input) => to_store(input),
+        Input::Job(job, 0) => function(*job).to_owned(),
+        Input::Job(job, nth) => format!("{}; read or sync number {nth} fails", function(*job)),
+    }
+}
+
+/// Returns the lane of the subject that gets an input.
+pub(super) fn subject(input: &Input) -> Party {
+    match input {
+        Input::Peer(_) => Party::Named("peer"),
+        Input::Store(_) => narrator::PARTS,
+        Input::Job(..) => Party::Named("job"),
+    }
+}
+
+/// Tells an input.
+pub(super) fn tell_input(story: &mut Story, input: &Input) {
+    let subject = subject(input);
+    story.set_subject(subject);
+    match input {
+        Input::Store(ToStore::Message(bytes)) => narrator::arrive(story, bytes),
+        Input::Store(ToStore::Read)
+        | Input::Peer(ToPeer::Read | ToPeer::DeleteRange(..) | ToPeer::ProposeMany(_)) => {
+            story.send(narrator::CLIENT, subject, &call(input));
         }
+        _ => story.send(TEST, subject, &call(input)),
+    }
+}
+
+/// Tells the results of an input.
+pub(super) fn tell_report(story: &mut Story, subject: Party, report: &Result<Report, Stop>) {
+    let report = match report {
+        Ok(report) => report,
+        Err(error) => return story.answer(subject, TEST, Err(format!("error: {error}"))),
+    };
+    for &is_synced in &report.commits {
+        story.write(subject, "kv.redb", "a commit of the data");
+        if is_synced {
+            story.sync(subject, "kv.redb");
+        }
+    }
+    for answer in &report.answers {
+        let answer = answer.as_ref().map_or(Ok("ok".into()), |refused| Err(refusal(refused)));
+        story.answer(subject, narrator::CLIENT, answer);
+    }
+    let results = results(report);
+    let all: Vec<String> = results.iter().map(|(name, text)| format!("{name}: {text}")).collect();
+    match &report.job_error {
+        Some(error) => story.answer(subject, TEST, Err(format!("error: {error}"))),
+        None => story.send(subject, TEST, &[&["ok".into()], &all[..]].concat().join("; ")),
+    }
+    for (name, text) in &results {
+        story.set(REPORTS, name, &[("last value", text)]);
+    }
+}
+
+/// Returns the name and the text of each field that is not empty.
+fn results(report: &Report) -> Vec<(&'static str, String)> {
+    let number = |value: u64| if value == 0 { String::new() } else { value.to_string() };
+    let index = |value: Option<u64>| value.map(|value| value.to_string()).unwrap_or_default();
+    let unless = |is_empty: bool, text: String| if is_empty { String::new() } else { text };
+    let result = |result: &Result<_, _>| result.as_ref().map_or_else(refusal, |_| "ok".into());
+    let (label, parts) = &report.snapshot;
+    let built = format!("{}, in {}", snapshot(label), count(parts.len(), "part"));
+    let mut all = vec![
+        ("data", unless(report.data.is_empty(), data(&report.data))),
+        ("messages to send", number(report.sent as u64)),
+        ("operations for the log", number(report.log_ops as u64)),
+        ("Ready to persist", index(report.ready)),
+        (
+            "after the snapshot",
+            unless(report.after_snapshot.is_empty(), entries(&report.after_snapshot)),
+        ),
+        ("apply tasks", list(&report.tasks, " ", |region| format!("r{region}"))),
+        ("advance_append_async", unless(!report.advanced, "called".into())),
+        ("advance_apply_to", index(report.node_applied)),
+        ("admin outcomes", list(&report.outcomes, " ", u64::to_string)),
+        ("bytes written", number(report.written)),
+        ("built", unless(label.is_empty(), built)),
+        ("reads and syncs", number(report.disk_calls)),
+        ("commits", number(report.job_commits)),
+        ("results", list(&report.results, ", ", result)),
+        ("reads granted", number(report.granted as u64)),
+        ("effects", report.effects.join(", ")),
+    ];
+    all.retain(|(_, text)| !text.is_empty());
+    all
+}
+
+/// Formats the command of a proposal, or the value of a key.
+fn data(bytes: &[u8]) -> String {
+    let command = prost::Message::decode(bytes).map(|request| call_log::command(&request));
+    command.ok().filter(|text| !text.is_empty()).unwrap_or_else(|| show(bytes))
+}
+
+fn to_peer(input: &ToPeer) -> String {
+    match input {
+        ToPeer::Check(header) => format!("Peer::check({header})"),
+        ToPeer::DeleteRange(start, end) => format!("Peer::propose(delete [{start}, {end}))"),
         ToPeer::Ready { snapshot, entries: new, committed } => {
             let snapshot =
                 snapshot.map_or("no snapshot".into(), |at| format!("a snapshot at {at}"));
             let (new, committed) = (entries(new), entries(committed));
-            log.call(format!(
-                "handle_ready, with {snapshot}, entries {new}, committed {committed}"
-            ));
+            format!("handle_ready, with {snapshot}, entries {new}, committed {committed}")
         }
-        ToPeer::EmptyReady => log.call("handle_ready, with nothing to write"),
-        ToPeer::Confirm { request, index } => log.call(format!(
-            "handle_ready, with the index {index} for call {} of read_index",
-            request + 1
-        )),
-        ToPeer::Apply(new) => log.call(format!("Apply::apply({})", entries(new))),
-        ToPeer::ApplyOfType(_, entry) => {
-            log.call(format!("Apply::apply([{entry:?}, a change of members])"));
+        ToPeer::EmptyReady => "handle_ready, with nothing to write".into(),
+        ToPeer::Confirm { request, index } => {
+            format!("handle_ready, with the index {index} for call {} of read_index", request + 1)
         }
-        ToPeer::ProposeMany(count) => log.call(format!("Peer::propose, {count} in a row")),
-        ToPeer::Read => log.call("Peer::read, and a round"),
-        ToPeer::FailStorage => log.call("the node's storage begins to fail"),
-        ToPeer::Installed(index) => log.follow_up(format!("on_installed({index})")),
-        ToPeer::Persisted => log.follow_up("on_persisted"),
-        ToPeer::Answer => log.follow_up("answer"),
-        ToPeer::Applied => log.follow_up("on_applied"),
+        ToPeer::Apply(new) => format!("Apply::apply({})", entries(new)),
+        ToPeer::ApplyOfType(_, entry) => format!("Apply::apply([{entry:?}, a change of members])"),
+        ToPeer::ProposeMany(count) => format!("Peer::propose, {count} in a row"),
+        ToPeer::Read => "Peer::read, and a round".into(),
+        ToPeer::FailStorage => "the node's storage begins to fail".into(),
+        ToPeer::Installed(index) => format!("on_installed({index})"),
+        ToPeer::Persisted => "on_persisted".into(),
+        ToPeer::Answer => "answer".into(),
+        ToPeer::Applied => "on_applied".into(),
     }
 }
 
-fn to_store(log: &mut CallLog, input: &ToStore) {
+fn to_store(input: &ToStore) -> String {
     match input {
-        ToStore::Message(bytes) => log.call(format!("Store::message({})", message(bytes))),
-        ToStore::Part(..) => log.call("Store::snapshot_part, from leader 2"),
-        ToStore::Read => log.call("Store::request, with a read"),
-        ToStore::Join => log.call("Store::join, which writes a key and asks for a sync"),
-        ToStore::Now(now) => log.call(format!("Store::set_now({now})")),
-        ToStore::Build => log.call("SnapSource::build"),
-        ToStore::Poll => log.follow_up("one round, whose writes do not end yet"),
-        ToStore::Settle => log.follow_up("rounds and writes until no work is left"),
-        ToStore::Get(_) => {}
+        ToStore::Message(bytes) => format!("Store::message({})", message(bytes)),
+        ToStore::Part(..) => "Store::snapshot_part, from leader 2".into(),
+        ToStore::Read => "Store::request, with a read".into(),
+        ToStore::Join => "Store::join, which writes a key and asks for a sync".into(),
+        ToStore::Now(now) => format!("Store::set_now({now})"),
+        ToStore::Build => "SnapSource::build".into(),
+        ToStore::Poll => "one round, whose writes do not end yet".into(),
+        ToStore::Settle => "rounds and writes until no work is left".into(),
+        ToStore::Get(key) => format!("the test reads {key:?}"),
     }
 }
 

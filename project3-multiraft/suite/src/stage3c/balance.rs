@@ -7,9 +7,10 @@ use proto::metapb::Store;
 use proto::pdpb::PutStoreRequest;
 use sim::failure::{Failure, Outcome, expect_eq};
 
+use crate::harness::notation;
 use crate::harness::scheduler::fake::obey;
 use crate::harness::scheduler::protocol::{Change, Scheduler, Settings};
-use crate::harness::scheduler::world::{Pd, Shape, World, store, told};
+use crate::harness::scheduler::world::{Pd, Shape, World, store};
 
 holes::graded_tests!(Scheduler);
 
@@ -72,7 +73,7 @@ pub(super) fn moved(pd: &mut Pd, shapes: &mut [Shape]) -> Outcome<Vec<(u64, u64,
             return Err(Failure::broke(
                 "a region that must stay was ordered to move",
                 "the region is too large, has too few peers, or is on a leaving store",
-                told(&order),
+                notation::order(&order),
             ));
         };
         obey(shape, &order, &alive)?;
@@ -128,7 +129,7 @@ pub(super) fn expect_rest(pd: &mut Pd, why: &str) -> Outcome {
             return Err(Failure::broke(
                 "balancing gives an order, although there is no good one",
                 why,
-                told(order),
+                notation::order(order),
             ));
         }
     }
@@ -503,7 +504,7 @@ fn the_tail_stays_where_it_is(run: &mut World) -> Outcome {
             return Err(Failure::broke(
                 "the tail was ordered to move",
                 "balance must ignore the tail; only the replica checker handles it",
-                told(order),
+                notation::order(order),
             ));
         }
     }

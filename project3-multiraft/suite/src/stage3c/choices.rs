@@ -5,8 +5,9 @@ use proto::pdpb::{OperatorStatus, PutStoreRequest};
 use sim::failure::{Failure, Outcome, expect_eq};
 
 use super::balance::{GARAGE, leaders, opened, region, regions};
+use crate::harness::notation;
 use crate::harness::scheduler::protocol::{Change, HISTORY, Scheduler, Settings};
-use crate::harness::scheduler::world::{Pd, Shape, World, store, told};
+use crate::harness::scheduler::world::{Pd, Shape, World, store};
 
 holes::graded_tests!(Scheduler);
 
@@ -73,7 +74,11 @@ fn expect_order(pd: &mut Pd, wanted: Option<u64>, what: &str, fact: &str) -> Out
     if peer.map(|peer| peer.store_id) == wanted {
         return Ok(());
     }
-    Err(Failure::broke(what, fact, order.map_or("there was no order".into(), |order| told(&order))))
+    Err(Failure::broke(
+        what,
+        fact,
+        order.map_or("there was no order".into(), |order| notation::order(&order)),
+    ))
 }
 
 // graded: 3C after 3C.admit, chapter-3c.md#operators, since 0.1.4

@@ -8,9 +8,10 @@ use proto::metapb::{Peer, PeerRole};
 use proto::pdpb::{GetOperatorRequest, OperatorStatus, RegionHeartbeatResponse};
 use sim::failure::{Failure, Outcome, expect_eq};
 
+use crate::harness::notation;
 use crate::harness::scheduler::fake::obey;
 use crate::harness::scheduler::protocol::{Change, Effect, Input, Scheduler, Settings, Step};
-use crate::harness::scheduler::world::{Pd, Shape, World, nonsense, peer_id, told};
+use crate::harness::scheduler::world::{Pd, Shape, World, nonsense, peer_id};
 
 holes::graded_tests!(Scheduler);
 
@@ -225,7 +226,7 @@ fn advance_once(pd: &mut Pd, steps: Vec<Step>, shape: &Shape, now: u64) -> Outco
     let next = match next {
         Ok(order) => {
             let order = RegionHeartbeatResponse::decode(&order[..]);
-            Ok(told(&order.map_err(|e| nonsense(&e.to_string()))?))
+            Ok(notation::order(&order.map_err(|e| nonsense(&e.to_string()))?))
         }
         Err(status) => Err(OperatorStatus::try_from(status).map_err(|e| nonsense(&e.to_string()))?),
     };
@@ -387,7 +388,7 @@ fn a_plan_is_carried_out_step_by_step(run: &mut World) -> Outcome {
             &OperatorStatus::Running,
             &status(&mut pd)?,
         )?;
-        let what = told(order)
+        let what = notation::order(order)
             .split(' ')
             .skip(1)
             .filter(|w| w.parse::<u64>().is_err())
@@ -436,7 +437,7 @@ fn an_order_is_given_again_until_it_is_followed(run: &mut World) -> Outcome {
     if later.first() != first.first() {
         return Err(Failure::broke(
             "a lost order is not repeated",
-            format!("the order was: {}", first.first().map_or_else(String::new, told)),
+            format!("the order was: {}", first.first().map_or_else(String::new, notation::order)),
             "the region did not report for ten seconds, and got no further order",
         ));
     }

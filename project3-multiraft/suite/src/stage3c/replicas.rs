@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 
 use sim::failure::{Failure, Outcome, expect_eq};
 
+use crate::harness::notation;
 use crate::harness::scheduler::fake::Fake;
 use crate::harness::scheduler::protocol::{Scheduler, Settings};
-use crate::harness::scheduler::world::{Pd, Shape, World, told};
+use crate::harness::scheduler::world::{Pd, Shape, World};
 
 holes::graded_tests!(Scheduler);
 
@@ -440,7 +441,7 @@ fn a_new_peer_goes_to_the_emptiest_eligible_store(run: &mut World) -> Outcome {
     };
     let change = order.change_peer.as_ref().and_then(|change| change.peer);
     expect_eq(
-        || format!("wrong store for the new peer ({})", told(order)),
+        || format!("wrong store for the new peer ({})", notation::order(order)),
         &7,
         &change.unwrap_or_default().store_id,
     )

@@ -16,6 +16,10 @@ pub struct Txn;
 impl Protocol for Txn {
     type Input = Input;
     type Effect = Effect;
+
+    fn describe(input: &Input) -> String {
+        super::world::call(input)
+    }
 }
 
 /// The storage under the handlers. With either one, other tasks may run before and after each step.

@@ -81,7 +81,9 @@ impl Protocol for Cluster {
             Event::Message { from, .. } => format!("a message from n{from}"),
             Event::Request { method, .. } => format!("the request {method}"),
             Event::RunJob { id } => format!("its background job {id}"),
-            other => crate::harness::exchange_trace::short(other),
+            Event::Unreachable { to, .. } => format!("the news that n{to} is unreachable"),
+            Event::FailDisk { file, .. } => format!("a fault of {file}"),
+            Event::Look => "a look at its state".into(),
         };
         format!("a store handled {what} at {}", crate::notation::at(input.now))
     }

@@ -22,7 +22,6 @@
 //! from the source file. So students see exactly the text that the author wrote above the function.
 
 mod args;
-pub(crate) mod exchange_trace;
 mod fingerprint;
 pub mod former_names;
 mod open_call;
@@ -33,6 +32,8 @@ mod run;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
+
+use libtest_mimic::Completion;
 
 use crate::failure::{Failure, Outcome};
 use crate::link::{InProcess, Launch, Process, serve, take_machine_fault};
@@ -463,12 +464,16 @@ fn run_once<P: Protocol>(
     let outcome = take_machine_fault().map_or(outcome, Err);
     let mut state = std::mem::take(&mut run.state);
     state.retain(|_| outcome.as_ref().is_err_and(|failure| failure.hole().is_none()));
-    let findings = run.into_findings(outcome.as_ref().err());
+    let findings = run.into_findings(outcome.as_ref().err(), &state);
     Ended { seed, outcome, findings, state, differs: None }
 }
 
 /// The seeds that plain `cargo test` runs. `course.toml` defines the number for `cargo grade`.
 const LIBTEST_SEEDS: std::ops::RangeInclusive<u64> = 1..=2;
+
+/// The modules of the warm-up and of the extra credit. The required work must be enough for plain
+/// `cargo test`, so it ignores a test of these that reaches an unwritten hole.
+pub const OPTIONAL_STAGES: [&str; 4] = ["stage0", "stage2x", "stage3x", "stage4d"];
 
 fn trials<P: Protocol, S: Subject<P> + 'static>(
     tests: Vec<Test<P>>,
@@ -477,16 +482,20 @@ fn trials<P: Protocol, S: Subject<P> + 'static>(
     tests
         .into_iter()
         .map(|test| {
-            libtest_mimic::Trial::test(test.name.clone(), move || {
+            libtest_mimic::Trial::ignorable_test(test.name.clone(), move || {
                 for seed in LIBTEST_SEEDS {
                     // One seed records a trace, because that must not change the verdict.
                     let show = Show { trace: (seed == 2).then(PathBuf::new), brief: false };
                     let ended = run_to_the_end(&test, seed, &InProcess(make), &show);
-                    if let Err(failure) = &ended.outcome {
-                        return Err(report::text(&test, seed, failure, &ended).into());
+                    let Err(failure) = &ended.outcome else { continue };
+                    let stage = test.name.split("::").next().unwrap_or_default();
+                    if let Some(hole) = failure.hole().filter(|_| OPTIONAL_STAGES.contains(&stage))
+                    {
+                        return Ok(Completion::ignored_with(format!("hole {hole} is not written")));
                     }
+                    return Err(report::text(&test, seed, failure, &ended).into());
                 }
-                Ok(())
+                Ok(Completion::Completed)
             })
         })
         .collect()

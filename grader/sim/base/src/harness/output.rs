@@ -5,6 +5,7 @@
 //! all of them. With the marks, the grader can show only the run and the case that its explanation
 //! describes.
 
+use std::cell::Cell;
 use std::io::{Write, stderr, stdout};
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -16,6 +17,15 @@ pub const NEXT_RUN: &str = "\u{1e}next run\n";
 
 /// The mark of a small case. The number of earlier cases in this process follows, and ends the line.
 pub const NEXT_CASE: &str = "\u{1e}case ";
+
+thread_local! {
+    static CASES_ON_THIS_THREAD: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Returns the number of small cases that have begun. `cargo test` runs other tests on other threads.
+pub(super) fn cases_on_this_thread() -> u64 {
+    CASES_ON_THIS_THREAD.get()
+}
 
 /// Marks the beginning of another run.
 pub fn next_run() {
@@ -29,6 +39,7 @@ pub fn next_run() {
 pub fn begin_small_case() {
     static CASES: AtomicU64 = AtomicU64::new(0);
     let earlier = CASES.fetch_add(1, Ordering::Relaxed);
+    CASES_ON_THIS_THREAD.set(cases_on_this_thread() + 1);
     write(&format!("{NEXT_CASE}{earlier}\n"));
 }
 

@@ -106,7 +106,6 @@ pub(super) fn verdict(
 /// because there are many of these.
 fn last_lines(trace: &Trace) -> Vec<String> {
     const LINES: usize = 20;
-    const WIDTH: usize = 160;
     let quiet = |event: &Event| {
         matches!(
             event,
@@ -115,8 +114,7 @@ fn last_lines(trace: &Trace) -> Vec<String> {
     };
     let told = render(trace.lines()).into_iter().zip(trace.lines());
     let told: Vec<String> = told.filter(|(_, line)| !quiet(&line.event)).map(|(t, _)| t).collect();
-    let last = &told[told.len().saturating_sub(LINES)..];
-    last.iter().map(|line| line.chars().take(WIDTH).collect()).collect()
+    told[told.len().saturating_sub(LINES)..].to_vec()
 }
 
 /// Writes a trace. Returns `None` if it is empty or cannot be written.

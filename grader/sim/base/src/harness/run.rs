@@ -7,9 +7,8 @@ use crate::failure::{Failure, Outcome};
 use crate::link::{Launch, Link};
 use crate::rng::Rng;
 use crate::seam::Protocol;
-use crate::trace::Trace;
+use crate::trace::{Story, Trace};
 
-use super::exchange_trace::ExchangeTrace;
 use super::{former_names, open_call, output};
 
 /// The environment of a test: its seed, a random number generator, and a function that starts
@@ -25,9 +24,8 @@ pub struct Run<'a, P: Protocol> {
     pub(super) record: bool,
     pub(super) shrink: bool,
     findings: Findings,
-    /// The inputs and effects of all subjects, if traces are recorded.
-    exchanges: Option<ExchangeTrace>,
-    lives: u64,
+    /// The steps that benches have told since the last world ended.
+    story: Option<Story>,
     pub(super) state: Vec<String>,
 }
 
@@ -60,8 +58,7 @@ impl<'a, P: Protocol> Run<'a, P> {
             record: false,
             shrink: false,
             findings: Findings::default(),
-            exchanges: None,
-            lives: 0,
+            story: None,
             state: Vec::new(),
         }
     }
@@ -101,15 +98,33 @@ impl<'a, P: Protocol> Run<'a, P> {
         (self.findings.inputs, self.findings.virtual_us) = (found.inputs, found.virtual_us);
     }
 
+    /// Makes the trace of a run [aside](Run::aside) the trace of this one, if that is wanted.
+    pub fn show(&mut self, trace: Trace) {
+        if self.record {
+            self.findings.trace = trace;
+        }
+    }
+
     /// Starts a new subject. To restart a subject, drop the old one first.
     pub fn start(&mut self) -> Outcome<Box<dyn Link<P>>> {
-        let link = open_call::record(self.launch.launch()?, self.seed);
-        if !self.record {
-            return Ok(link);
+        Ok(open_call::record(self.launch.launch()?, self.seed))
+    }
+
+    /// Lets a bench add to the story of this run. Without a trace, `tell` is not called.
+    pub fn tell(&mut self, tell: impl FnOnce(&mut Story)) {
+        if let Some(story) = self.story() {
+            tell(story);
         }
-        self.lives += 1;
-        let exchanges = self.exchanges.get_or_insert_with(|| ExchangeTrace::new(self.seed));
-        Ok(exchanges.record(link, self.lives))
+    }
+
+    fn story(&mut self) -> Option<&mut Story> {
+        if !self.record {
+            return None;
+        }
+        let case = output::cases_on_this_thread();
+        let story = self.story.get_or_insert_with(|| Story::new(self.seed, case));
+        story.enter_case(case);
+        Some(story)
     }
 
     /// Counts one input. Worlds call this for each input, and reports print the sum.
@@ -147,6 +162,7 @@ impl<'a, P: Protocol> Run<'a, P> {
         self.findings.virtual_us += virtual_us;
         self.findings.coverage.merge(coverage);
         self.findings.trace = trace;
+        self.story = None;
     }
 
     /// Returns the findings so far.
@@ -154,15 +170,13 @@ impl<'a, P: Protocol> Run<'a, P> {
         &self.findings
     }
 
-    pub(super) fn into_findings(mut self, failure: Option<&Failure>) -> Findings {
-        // A world's own trace has more information than the list of inputs and effects.
-        if self.findings.trace.lines().is_empty()
-            && let Some(exchanges) = self.exchanges.take()
-        {
-            self.findings.trace = exchanges.into_trace();
+    /// Ends the run. Its trace ends with the failure, and with the lines of its `case`.
+    pub fn into_findings(mut self, failure: Option<&Failure>, case: &[String]) -> Findings {
+        if let Some(story) = self.story.take() {
+            self.findings.trace = story.into_trace();
         }
         if let Some(failure) = failure {
-            self.findings.trace.close(failure);
+            self.findings.trace.close(failure, case);
         }
         self.findings
     }

@@ -24,6 +24,9 @@
 //! vote and indexes after an event that changed them. The peer's log consists of the previous one
 //! up to `kept`, followed by `log` (index, term).
 //!
+//! A test without a simulated network has `step` lines instead, which its bench writes; see
+//! [`Story`]. Its `start` line names the lanes, and any line may change `rows` of its tables.
+//!
 //! # The hash
 //!
 //! The world calls [`Trace::mix`] for every action of a store, with its bytes, whether lines are
@@ -31,6 +34,7 @@
 //! deterministic. The order of writes between two syncs does not matter, because an engine's cache
 //! may change it.
 
+mod story;
 mod text;
 
 use std::fmt::Write as _;
@@ -41,6 +45,7 @@ use crate::cluster::digest::Hasher;
 use crate::cluster::protocol::{Channel, Lane, Micros, NodeId, RegionView, Role};
 use crate::failure::Failure;
 use crate::notation::plain;
+pub use story::{Party, Story};
 pub use text::moment;
 
 /// One line of a trace.
@@ -50,6 +55,50 @@ pub struct Line {
     pub t: Micros,
     #[serde(flatten)]
     pub event: Event,
+    /// The rows of a story's tables that this event has changed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rows: Vec<Row>,
+}
+
+impl Line {
+    /// Creates a line that changes no row.
+    pub fn new(t: Micros, event: Event) -> Self {
+        Line { t, event, rows: Vec::new() }
+    }
+}
+
+/// A row of a table. It replaces the table's earlier row with this key.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Row {
+    /// The title of the table.
+    pub table: String,
+    pub key: String,
+    /// The name of each column, and its text. A row without cells is removed.
+    pub cells: Vec<(String, String)>,
+}
+
+/// The name of a lane in a story.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LaneName {
+    /// The number that the events use. For a store or a node, this is its id.
+    pub n: NodeId,
+    pub name: String,
+    /// True for the code under test. The test plays the other lanes.
+    pub subject: bool,
+}
+
+/// The kinds of steps that the viewer draws differently.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum StepKind {
+    Plain,
+    /// An answer that is a refusal or an error.
+    Refusal,
+    /// Writes to a file, which are not durable yet.
+    Write,
+    Sync,
+    /// A fault that the test causes, such as a power cut.
+    Fault,
 }
 
 /// The types of events. The tag is `k`, in snake case.
@@ -70,6 +119,9 @@ pub enum Event {
         nodes: Vec<NodeId>,
         /// The ids of the clients.
         clients: Vec<u64>,
+        /// In a story, the lanes from left to right.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        lanes: Vec<LaneName>,
     },
     /// A store starts.
     Open {
@@ -238,7 +290,19 @@ pub enum Event {
         /// `Put`, `Delete`, `Lock`, `Rollback`.
         kind: String,
     },
-    /// An input of a subject and its effects. Used in tests whose world has no trace of its own.
+    /// In a story, a call, an answer or a message. It arrives at once.
+    Step {
+        n: NodeId,
+        /// The receiver. Without one, the step happens at `n`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        to: Option<NodeId>,
+        kind: StepKind,
+        /// The step in the compact notation.
+        text: String,
+        /// The region of the step, or 0.
+        region: u64,
+    },
+    /// An input of a node that has no event of its own, such as a tick, and its effects.
     Exchange {
         n: NodeId,
         input: String,
@@ -276,6 +340,9 @@ pub enum Event {
         /// The attempts in the facts.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         ops: Vec<usize>,
+        /// The further lines of the failure: the state before the last calls, and those calls.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        case: Vec<String>,
     },
 }
 
@@ -289,6 +356,12 @@ pub struct Change {
 }
 
 impl Event {
+    /// Returns the first line of a trace without named lanes.
+    pub fn start(seed: u64, clock: Option<&str>, nodes: Vec<NodeId>, clients: Vec<u64>) -> Event {
+        let clock = clock.map(str::to_owned);
+        Event::Start { trace: 1, seed, clock, nodes, clients, lanes: Vec::new() }
+    }
+
     /// Returns the store of the event. Returns `None` for events without a store, such as a lost
     /// message.
     pub fn node(&self) -> Option<NodeId> {
@@ -308,6 +381,7 @@ impl Event {
             | Event::Lock { n, .. }
             | Event::Unlock { n, .. }
             | Event::Record { n, .. }
+            | Event::Step { n, .. }
             | Event::Exchange { n, .. } => Some(*n),
             Event::Start { .. }
             | Event::Duplicate { .. }
@@ -317,6 +391,17 @@ impl Event {
             | Event::Heal { .. }
             | Event::Phase { .. }
             | Event::Violation { .. } => None,
+        }
+    }
+
+    /// Returns the region of the event, if it has one.
+    pub fn region(&self) -> Option<u64> {
+        match self {
+            Event::Send { region, .. }
+            | Event::State { region, .. }
+            | Event::Gone { region, .. }
+            | Event::Step { region, .. } => Some(*region).filter(|region| *region != 0),
+            _ => None,
         }
     }
 
@@ -371,7 +456,7 @@ impl Trace {
     /// Adds a line, if lines are recorded.
     pub fn line(&mut self, t: Micros, event: impl FnOnce() -> Event) {
         if self.recording && self.lines.len() < MAX_LINES {
-            self.lines.push(Line { t, event: event() });
+            self.lines.push(Line::new(t, event()));
         }
     }
 
@@ -388,11 +473,12 @@ impl Trace {
     }
 
     /// Ends the trace with the failure of its test, unless it already ends with a violation.
-    pub fn close(&mut self, failure: &Failure) {
+    pub fn close(&mut self, failure: &Failure, case: &[String]) {
         let Some(last) = self.lines.last() else { return };
         if !matches!(last.event, Event::Violation { .. }) {
             let (what, facts) = (failure.what(), failure.facts().to_vec());
-            self.line(last.t, || Event::Violation { what, facts, ops: Vec::new() });
+            let case = case.to_vec();
+            self.line(last.t, || Event::Violation { what, facts, ops: Vec::new(), case });
         }
     }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Event, Line};
 use crate::cluster::protocol::{Micros, NodeId};
-use crate::notation::at;
+use crate::notation::{at, count};
 
 /// Returns the text form of a time, for a trace whose `start` line has this `clock`.
 pub fn moment(clock: Option<&str>, t: Micros) -> String {
@@ -27,13 +27,10 @@ pub(super) struct Writer {
     calls: BTreeMap<usize, String>,
     faults: BTreeMap<usize, String>,
     clock: Option<String>,
+    /// The names of a story's lanes.
+    names: BTreeMap<NodeId, String>,
     /// The clients that make a call. A run may add them after its start.
     callers: BTreeSet<u64>,
-}
-
-/// Returns a number with its noun, as in `1 store` and `3 stores`.
-fn count(number: usize, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 impl Writer {
@@ -53,12 +50,23 @@ impl Writer {
         format!("{:<12} {}", moment(self.clock.as_deref(), line.t), self.event(&line.event))
     }
 
+    fn name(&self, n: NodeId) -> String {
+        self.names.get(&n).cloned().unwrap_or_else(|| format!("n{n}"))
+    }
+
     fn node(&self, n: NodeId) -> String {
-        self.terms.get(&n).map_or_else(|| format!("n{n}"), |term| format!("n{n}@{term}"))
+        let name = self.name(n);
+        self.terms.get(&n).map_or_else(|| name.clone(), |term| format!("{name}@{term}"))
     }
 
     fn event(&mut self, event: &Event) -> String {
         match event {
+            Event::Start { seed, lanes, .. } if !lanes.is_empty() => {
+                self.names = lanes.iter().map(|lane| (lane.n, lane.name.clone())).collect();
+                let subjects = lanes.iter().filter(|lane| lane.subject);
+                let subjects: Vec<&str> = subjects.map(|lane| lane.name.as_str()).collect();
+                format!("seed {seed}; your code runs in: {}", subjects.join(", "))
+            }
             Event::Start { seed, nodes, clients, .. } => {
                 self.callers.extend(clients);
                 let (stores, clients) = (nodes.len(), self.callers.len());
@@ -120,8 +128,9 @@ impl Writer {
                 } else {
                     format!(" {kept}+[{}]", log.join(" "))
                 };
+                let name = self.name(*n);
                 format!(
-                    "n{n}@{term}{region} {role}{vote} commit={commit} applied={applied} persisted={persisted} last={last}{log}{compacted}"
+                    "{name}@{term}{region} {role}{vote} commit={commit} applied={applied} persisted={persisted} last={last}{log}{compacted}"
                 )
             }
             Event::Gone { n, region } => format!("{} r{region} destroyed", self.node(*n)),
@@ -149,6 +158,10 @@ impl Writer {
             }
             Event::Record { n, key, txn, commit, kind } => {
                 format!("n{n} {key}@{commit}: {kind} of txn {txn} is committed")
+            }
+            Event::Step { n, to: None, text, .. } => format!("{}: {text}", self.name(*n)),
+            Event::Step { n, to: Some(to), text, .. } => {
+                format!("{} -> {}: {text}", self.name(*n), self.name(*to))
             }
             Event::Exchange { n, input, effects } => {
                 format!("n{n} {input} => {}", effects.join("; "))

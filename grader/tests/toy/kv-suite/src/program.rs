@@ -20,7 +20,10 @@ pub fn main(check: fn(&Test) -> Check, answer: &mut dyn FnMut(&[&str]) -> String
             }
             ExitCode::SUCCESS
         }
-        ["grade", name, "--seeds", seeds] | ["grade", name, "--seeds", seeds, "--brief"] => match TESTS.iter().find(|t| t.name == name) {
+        // The toy writes no trace.
+        ["grade", name, "--seeds", seeds]
+        | ["grade", name, "--seeds", seeds, "--brief"]
+        | ["grade", name, "--seeds", seeds, "--trace", _] => match TESTS.iter().find(|t| t.name == name) {
             Some(test) => grade(test, check(test), seeds),
             None => ExitCode::from(3),
         },

@@ -1,5 +1,7 @@
 //! The messages between a judge and a notice board.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 use sim::seam::Protocol;
 
@@ -9,6 +11,19 @@ pub struct NoticeBoard;
 impl Protocol for NoticeBoard {
     type Input = Input;
     type Effect = Letter;
+
+    fn describe(input: &Input) -> String {
+        match input {
+            Input::Join(client) => format!("join({client})"),
+            Input::Pin { name, text, until, .. } => {
+                format!("Pin {name:?} with the text {text:?}, until second {until}")
+            }
+            Input::Read { name, .. } => format!("Read {name:?}"),
+            Input::Remove { name, .. } => format!("Remove {name:?}"),
+            Input::Tick(second) => format!("tick({second})"),
+            Input::TakeOutbox => "take_outbox()".into(),
+        }
+    }
 }
 
 /// An input from the judge to the board.
@@ -67,4 +82,18 @@ pub enum Content {
     Removed(Option<String>),
     /// A notice has expired.
     Expired { name: String },
+}
+
+impl fmt::Display for Content {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Content::Welcome => f.write_str("Welcome"),
+            Content::Pinned { replaced } => write!(f, "Pinned (replaced={replaced})"),
+            Content::Text(Some(text)) => write!(f, "Text {text:?}"),
+            Content::Text(None) => f.write_str("Text (none)"),
+            Content::Removed(Some(text)) => write!(f, "Removed {text:?}"),
+            Content::Removed(None) => f.write_str("Removed (none)"),
+            Content::Expired { name } => write!(f, "Expired {name:?}"),
+        }
+    }
 }

@@ -8,6 +8,8 @@ mod requests;
 use sim::failure::{Failure, Outcome};
 use sim::harness::{Run, Test};
 use sim::link::Link;
+use sim::seam::Protocol;
+use sim::trace::{Party, Story};
 
 use crate::harness::protocol::{Content, Input, Letter, NoticeBoard};
 
@@ -15,6 +17,9 @@ use crate::harness::protocol::{Content, Input, Letter, NoticeBoard};
 pub fn tests() -> Vec<Test<NoticeBoard>> {
     [outbox::tests(), requests::tests(), expiry::tests()].into_iter().flatten().collect()
 }
+
+const BOARD: Party = Party::Named("board");
+const DRIVER: Party = Party::Caller("driver");
 
 /// The environment of a test.
 type World<'a> = Run<'a, NoticeBoard>;
@@ -28,6 +33,10 @@ struct BoardUnderTest<'r, 'l> {
 impl<'r, 'l> BoardUnderTest<'r, 'l> {
     fn start(run: &'r mut World<'l>) -> Outcome<Self> {
         let link = run.start()?;
+        run.tell(|story| {
+            story.set_subject(BOARD);
+            story.note(BOARD, "Board::new()");
+        });
         Ok(BoardUnderTest { run, link })
     }
 
@@ -38,7 +47,13 @@ impl<'r, 'l> BoardUnderTest<'r, 'l> {
 
     fn ask(&mut self, input: Input) -> Outcome<Vec<Letter>> {
         self.run.count_input();
-        self.link.exchange(input)
+        self.run.tell(|story| story.send(caller(&input), BOARD, &NoticeBoard::describe(&input)));
+        let takes_outbox = matches!(input, Input::TakeOutbox);
+        let letters = self.link.exchange(input)?;
+        if takes_outbox {
+            self.run.tell(|story| deliver(story, &letters));
+        }
+        Ok(letters)
     }
 
     /// Sends all inputs to the board, in order, and ignores the answers.
@@ -60,8 +75,28 @@ impl<'r, 'l> BoardUnderTest<'r, 'l> {
     }
 }
 
+/// Returns the lane from which an input comes.
+fn caller(input: &Input) -> Party {
+    match input {
+        Input::Join(from)
+        | Input::Pin { from, .. }
+        | Input::Read { from, .. }
+        | Input::Remove { from, .. } => Party::Client(*from),
+        Input::Tick(_) | Input::TakeOutbox => DRIVER,
+    }
+}
+
+fn deliver(story: &mut Story, letters: &[Letter]) {
+    if letters.is_empty() {
+        story.send(BOARD, DRIVER, "nothing");
+    }
+    for letter in letters {
+        story.send(BOARD, Party::Client(letter.to), &letter.content.to_string());
+    }
+}
+
 fn show(letters: &[Letter]) -> String {
-    let one = |letter: &Letter| format!("to {}: {:?}", letter.to, letter.content);
+    let one = |letter: &Letter| format!("to {}: {}", letter.to, letter.content);
     match letters {
         [] => "nothing".to_owned(),
         all => all.iter().map(one).collect::<Vec<_>>().join(", "),

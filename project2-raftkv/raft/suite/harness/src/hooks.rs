@@ -6,6 +6,8 @@
 //! drive one node, n1, with the inputs of [`crate::protocol`] and a few more. They do not
 //! run against raft-rs.
 
+mod story;
+
 use proto::eraftpb::{Entry, Message};
 use serde::{Deserialize, Serialize};
 use sim::failure::{Failure, Outcome};
@@ -26,6 +28,10 @@ pub struct Seams;
 impl Protocol for Seams {
     type Input = Input;
     type Effect = Effect;
+
+    fn describe(input: &Input) -> String {
+        story::call(input)
+    }
 }
 
 /// An option that [`Config`] lacks.
@@ -235,7 +241,10 @@ impl<'w, 'a> Driver<'w, 'a> {
 
     fn ask(&mut self, input: Input) -> Outcome<Effect> {
         self.run.count_input();
-        self.link.exchange(input)?.pop().ok_or_else(wrong_answer)
+        self.run.tell(|to| story::input(to, &input));
+        let effect = self.link.exchange(input)?.pop().ok_or_else(wrong_answer)?;
+        self.run.tell(|to| story::effect(to, &effect));
+        Ok(effect)
     }
 }
 

@@ -102,7 +102,16 @@ pub(crate) fn name(m: &Message) -> &'static str {
 
 /// Formats a message on one line.
 pub fn message(m: &Message) -> String {
-    let mut text = format!("n{}@{} -> n{} {}", m.from, m.term, m.to, name(m));
+    format!("n{}@{} -> n{} {}{}", m.from, m.term, m.to, name(m), fields(m))
+}
+
+/// Formats a message without its sender and its receiver: `Vote term=3 last=5@2`.
+pub(crate) fn content(m: &Message) -> String {
+    format!("{} term={}{}", name(m), m.term, fields(m))
+}
+
+fn fields(m: &Message) -> String {
+    let mut text = String::new();
     let (ok, no) = if is_own_raft() { ("index", "base") } else { ("ok", "no") };
     // Writing to a String cannot fail.
     let _ = match m.msg_type() {

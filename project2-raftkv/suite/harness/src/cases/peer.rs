@@ -3,11 +3,10 @@
 //! No write of a case reaches the files: the storage keeps new entries in its cache, and the judge
 //! only reports that they are durable or applied. So the next case opens the same files again.
 
-use sim::contract::{Check, Checks, begin_small_case};
+use sim::contract::{Check, Checks};
 use sim::failure::{Outcome, show};
 
 use super::history::{History, Image};
-use super::show_places;
 use super::trial::Trial;
 use crate::unit::bench::{Bench, INIT, REGION, Tester};
 use crate::unit::describe;
@@ -88,11 +87,9 @@ fn story(start: &str, inputs: &[Input]) -> Vec<String> {
     let mut lines = vec![format!("before:   {start}")];
     for input in inputs {
         let (is_follow_up, text) = match input {
-            Input::Ready => (true, "handle_ready".into()),
-            Input::ReadyAndMore => (true, "handle_ready, and the round goes on".into()),
-            Input::Persisted(number) => (true, format!("on_persisted({number})")),
-            Input::Applied(places) => (true, format!("on_applied({})", show_places(places))),
-            Input::Step(bytes) => (false, format!("Peer::step({})", describe::message(bytes))),
+            Input::Ready | Input::ReadyAndMore | Input::Persisted(_) | Input::Applied(_) => {
+                (true, describe::call(input))
+            }
             Input::Propose { number, puts, .. } => {
                 (false, format!("Peer::propose(write {number}: put {})", show(&puts[0].0)))
             }
@@ -100,7 +97,7 @@ fn story(start: &str, inputs: &[Input]) -> Vec<String> {
                 (false, format!("Peer::read(read {number}; region={})", header.region))
             }
             Input::Tick(..) => (false, "Peer::tick, at the deadline of region 1's reads".into()),
-            _ => (false, "the node campaigns".into()),
+            _ => (false, describe::call(input)),
         };
         match lines.last_mut() {
             Some(line) if is_follow_up && line.starts_with("then:") => {
@@ -145,7 +142,7 @@ pub fn check_all(run: &mut Tester<'_>, checks: &[Check<History>], all: Vec<Cases
             truncated.0
         );
         for steps in steps {
-            begin_small_case();
+            bench.begin_case(&start);
             bench.open()?;
             bench.done(Input::StartPeer { me: 1, max_uncommitted: u64::MAX })?;
             let mut trial = Trial::new(&mut bench, &mut checks, members, &image, commit);

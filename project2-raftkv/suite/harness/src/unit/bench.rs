@@ -8,8 +8,10 @@ use sim::failure::{Failure, Outcome};
 use sim::harness::Run;
 use sim::link::Link;
 use sim::rng::Rng;
+use sim::trace::Story;
 
 use super::describe;
+use super::narrator::{Narrator, PARTS};
 use super::protocol::{
     ClientAnswer, Dump, Effect, Entry, File, Input, Op, Opened, Outcome as Applied, Parts, Refused,
     Round, State, Stop,
@@ -34,6 +36,7 @@ pub struct Bench<'w, 'a> {
     /// The operations of the last input on the files.
     pub last_ops: Vec<(File, DiskOp)>,
     calls: CallLog,
+    narrator: Narrator,
     has_peer: bool,
 }
 
@@ -119,12 +122,14 @@ impl<'w, 'a> Bench<'w, 'a> {
     /// below.
     pub fn new(run: &'w mut Tester<'a>) -> Outcome<Self> {
         let link = run.start()?;
+        run.tell(Story::start_over);
         let mut bench = Bench {
             run,
             link,
             disks: <[DiskImage; 2]>::default(),
             last_ops: Vec::new(),
             calls: CallLog::new("both files are empty"),
+            narrator: Narrator::default(),
             has_peer: false,
         };
         bench.done(Input::Open { kv: Vec::new(), log: Vec::new() })?;
@@ -143,17 +148,19 @@ impl<'w, 'a> Bench<'w, 'a> {
         self.run.count_input();
         self.last_ops.clear();
         self.has_peer |= matches!(input, Input::StartPeer { .. });
-        describe::input(&mut self.calls, &input, self.has_peer);
+        describe::note_input(&mut self.calls, &input, self.has_peer);
         self.run.describe_state(self.calls.facts());
         let mut answer = None;
+        self.run.tell(|story| self.narrator.input(story, &input));
         for effect in self.link.exchange(input)? {
+            self.run.tell(|story| self.narrator.effect(story, &effect));
             match effect {
                 Effect::Disk(file, op) => {
                     self.last_ops.push((file, op.clone()));
                     self.disks[place(file)].apply(op);
                 }
                 other => {
-                    describe::answer(&mut self.calls, &other);
+                    describe::note_answer(&mut self.calls, &other);
                     answer = Some(other);
                 }
             }
@@ -302,6 +309,8 @@ impl<'w, 'a> Bench<'w, 'a> {
     /// Begins a case in this state. A failure and its replay show only the calls from here on.
     pub fn begin_case(&mut self, state: impl Into<String>) {
         sim::contract::begin_small_case();
+        let state = state.into();
+        self.run.tell(|story| story.note(PARTS, &format!("before: {state}")));
         self.calls = CallLog::new(state);
     }
 
@@ -344,6 +353,7 @@ impl<'w, 'a> Bench<'w, 'a> {
     pub fn power_cut(&mut self) -> Outcome {
         let synced = self.disks.each_ref().map(|disk| disk.synced().to_vec());
         self.calls.follow_up("a power cut");
+        self.run.tell(|story| story.power_cut(PARTS, "loses all unsynced writes"));
         self.restart_on(synced)
     }
 
@@ -352,6 +362,7 @@ impl<'w, 'a> Bench<'w, 'a> {
     pub fn restart_with_a_new_log(&mut self) -> Outcome<Result<(), Stop>> {
         let kv = self.disks[0].synced().to_vec();
         self.calls.follow_up("a restart with an empty raft.redb");
+        self.run.tell(|story| story.power_cut(PARTS, "and raft.redb is replaced by an empty file"));
         self.restart_on([kv, Vec::new()])?;
         self.may_stop(Input::OpenStorage)
     }
@@ -384,8 +395,9 @@ impl<'w, 'a> Bench<'w, 'a> {
             let rng = &mut self.run.rng;
             let left = disks.map(|mut disk| disk.crash(rng));
             self.calls = calls.clone();
-            let moment = format!("a power cut after {cut} of its {} disk operations", ops.len());
-            self.calls.follow_up(moment);
+            let moment = format!("after {cut} of its {} disk operations", ops.len());
+            self.calls.follow_up(format!("a power cut {moment}"));
+            self.run.tell(|story| story.power_cut(PARTS, &format!("in the same call, {moment}")));
             self.restart_on(left)?;
             check(self, cut == ops.len())?;
         }

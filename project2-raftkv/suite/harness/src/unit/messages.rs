@@ -232,15 +232,9 @@ pub fn region_error(refused: &Refused) -> errorpb::Error {
 
 /// Returns the kind of a refusal, as the error contract names it.
 pub fn kind(refused: &Refused) -> &'static str {
-    let error = region_error(refused);
-    match &error {
+    match crate::call_log::error_kind(&region_error(refused)) {
         _ if refused.later => "Later",
-        error if error.region_not_found.is_some() => "RegionNotFound",
-        error if error.mismatch_peer_id.is_some() => "MismatchPeerId",
-        error if error.not_leader.is_some() => "NotLeader",
-        error if error.stale_command.is_some() => "StaleCommand",
-        error if error.epoch_not_match.is_some() => "EpochNotMatch",
-        error if error.key_not_in_region.is_some() => "KeyNotInRegion",
+        Some(kind) => kind,
         _ if refused.region_error.is_some() => "another region error",
         _ if refused.definite => "Invalid",
         _ => "Unknown",

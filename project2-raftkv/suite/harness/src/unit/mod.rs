@@ -10,4 +10,5 @@ pub mod bench;
 pub mod describe;
 pub mod leader;
 pub mod messages;
+pub(crate) mod narrator;
 pub mod protocol;

@@ -17,6 +17,10 @@ pub struct Parts;
 impl Protocol for Parts {
     type Input = Input;
     type Effect = Effect;
+
+    fn describe(input: &Input) -> String {
+        super::describe::call(input)
+    }
 }
 
 /// One of the two files.
@@ -45,7 +49,7 @@ impl std::fmt::Debug for Entry {
 }
 
 /// `RaftLocalState`
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
     /// The current term.
     pub term: u64,
@@ -57,8 +61,14 @@ pub struct State {
     pub last: u64,
 }
 
+impl std::fmt::Debug for State {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&super::describe::raft_state(self))
+    }
+}
+
 /// `RaftApplyState`. Pairs are an index and its term.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApplyState {
     /// The highest applied index.
     pub applied: u64,
@@ -66,6 +76,12 @@ pub struct ApplyState {
     pub truncated: (u64, u64),
     /// The last entry that is known to be committed.
     pub commit: (u64, u64),
+}
+
+impl std::fmt::Debug for ApplyState {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&super::describe::apply_state(self))
+    }
 }
 
 /// `LogOp`. The first field is the region.
@@ -343,7 +359,9 @@ pub struct Dump {
 
 impl std::fmt::Debug for Dump {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "a {} peer, {:?}, copy {:?}, ", self.peer, self.apply, self.copy)?;
+        let apply = self.apply.map_or("no apply state".into(), |apply| format!("{apply:?}"));
+        let copy = self.copy.map_or("no copy".into(), |copy| format!("the copy {copy:?}"));
+        write!(f, "a {} peer, {apply}, {copy}, ", self.peer)?;
         write!(f, "{} parts staged, data:{}", self.staged, show_pairs(&self.pairs))
     }
 }

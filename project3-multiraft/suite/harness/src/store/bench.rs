@@ -23,10 +23,12 @@ use sim::disk::DiskImage;
 use sim::failure::Outcome;
 use sim::harness::Run;
 use sim::link::Link;
+use sim::trace::Story;
 
 use super::config::StoreConfig;
 use super::describe;
 use super::messages::ToScheduler;
+use super::narrator::Narrator;
 use super::pd::boundary;
 use super::script::{self, LEADER, ME, PARENT};
 use super::test_cluster::{CommandOutcome, broke, put_command};
@@ -61,6 +63,7 @@ pub struct Bench<'w, 'a> {
     requests: u64,
     replies: BTreeMap<u64, Result<ByteBuf, Status>>,
     calls: CallLog,
+    narrator: Narrator,
     pub followers: Followers,
     /// The lane whose jobs do not finish.
     pub stalled: Option<Lane>,
@@ -134,6 +137,7 @@ impl<'w, 'a> Bench<'w, 'a> {
         store: NodeId,
         config: StoreConfig,
     ) -> Outcome<Self> {
+        run.tell(Story::start_over);
         let mut bench = Bench {
             link: run.start()?,
             run,
@@ -147,6 +151,7 @@ impl<'w, 'a> Bench<'w, 'a> {
             requests: 0,
             replies: BTreeMap::new(),
             calls: CallLog::new("the store's disk is empty"),
+            narrator: Narrator::new(store),
             followers: Followers::Agree,
             stalled: None,
             sent: Vec::new(),
@@ -180,6 +185,7 @@ impl<'w, 'a> Bench<'w, 'a> {
         self.stalled = None;
         self.link = self.run.start()?;
         self.calls.follow_up("a power cut and a restart");
+        self.run.tell(|story| self.narrator.power_cut(story));
         self.open()
     }
 
@@ -206,7 +212,9 @@ impl<'w, 'a> Bench<'w, 'a> {
         self.run.count_input();
         self.run.describe_state(self.calls.facts());
         let is_start = matches!(event, Event::Open(_));
+        self.run.tell(|story| self.narrator.event(story, &event));
         for effect in self.link.exchange(Input { now: self.now, event, look })? {
+            self.run.tell(|story| self.narrator.effect(story, &effect));
             match effect {
                 Effect::Disk { file, op } => self.files.entry(file).or_default().apply(op),
                 Effect::Remove { file } => drop(self.files.remove(&file)),
@@ -241,11 +249,7 @@ impl<'w, 'a> Bench<'w, 'a> {
         let next = self.jobs.iter().position(|(_, lane)| Some(*lane) != self.stalled);
         let Some(next) = next else { return Ok(false) };
         let (id, lane) = self.jobs.remove(next);
-        self.calls.follow_up(match lane {
-            Lane::LogWrite => "the log is written",
-            Lane::Apply => "the data is committed",
-            Lane::Region => "a job of the region worker",
-        });
+        self.calls.follow_up(describe::job(lane));
         self.input(Event::RunJob { id }).map(|()| true)
     }
 
@@ -299,19 +303,23 @@ impl<'w, 'a> Bench<'w, 'a> {
     /// Gives the store these events in one round, without noting them in the call log. Returns
     /// whether each of them has synced a file.
     pub(super) fn round(&mut self, events: Vec<Event>) -> Outcome<Vec<bool>> {
-        let syncs = |bench: &Self| bench.files.values().map(DiskImage::syncs).sum::<u64>();
         let count = events.len();
         let mut have_synced = Vec::new();
         for event in events {
-            let before = syncs(self);
+            let before = self.syncs();
             if have_synced.len() + 1 < count {
                 self.exchange(event, None)?;
             } else {
                 self.run_round(event)?;
             }
-            have_synced.push(syncs(self) > before);
+            have_synced.push(self.syncs() > before);
         }
         Ok(have_synced)
+    }
+
+    /// Returns the number of syncs of all files in this life.
+    pub fn syncs(&self) -> u64 {
+        self.files.values().map(DiskImage::syncs).sum()
     }
 
     /// Takes the jobs that are not stalled, and the responses of the followers.
@@ -400,12 +408,8 @@ impl<'w, 'a> Bench<'w, 'a> {
 
     /// Returns the outcome of a request so far.
     pub fn outcome(&self, id: u64) -> CommandOutcome {
-        match self.replies.get(&id) {
-            Some(Ok(bytes)) => CommandOutcome::of(bytes),
-            Some(Err(status)) if status.definite => CommandOutcome::Refused(status.text.clone()),
-            Some(Err(status)) => CommandOutcome::Other(format!("uncertain: {}", status.text)),
-            None => CommandOutcome::Other("missing".into()),
-        }
+        let missing = || CommandOutcome::Other("missing".into());
+        self.replies.get(&id).map_or_else(missing, CommandOutcome::of_reply)
     }
 
     /// Sends a command, settles, and returns the outcome.

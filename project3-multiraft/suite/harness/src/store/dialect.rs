@@ -16,7 +16,10 @@ use raftkv_harness::dialect::RawDialect;
 use sim::cluster::dialect::{Answer, Dialect, MessageInfo};
 use sim::cluster::protocol::{Channel, Micros, NodeId};
 use sim::history::Op;
+use sim::trace::Event;
 
+use super::describe;
+use super::messages::SCHEDULER;
 use super::pd::Pd;
 
 /// The client that sends prepared commands instead of its operations: see `Pd::command`.
@@ -125,5 +128,17 @@ impl Dialect for ManyRegions {
             return MessageInfo { kind: "Scheduler".into(), ..MessageInfo::default() };
         }
         RawDialect.message(from, to, channel, bytes)
+    }
+
+    fn traced(
+        &mut self,
+        (_, to, _): (NodeId, NodeId, Channel),
+        bytes: &[u8],
+        info: &mut MessageInfo,
+    ) -> Vec<Event> {
+        if to == SCHEDULER {
+            info.text = describe::to_scheduler(bytes).unwrap_or_default().1;
+        }
+        Vec::new()
     }
 }

@@ -6,7 +6,7 @@
 //! - `test_cluster`: the cluster under test, with its world and scheduler.
 //! - `bench` and `script`: a single store, whose messages and disk the test controls.
 //! - `cases`: the contracts on every small case, with many cases on one bench.
-//! - `describe`: the calls and states that a failure on the bench shows.
+//! - `describe` and `narrator`: the calls and states that a failure and a trace of the bench show.
 //! - `member_steps` and `split_steps`: steps that several tests share.
 
 pub mod bench;
@@ -16,6 +16,7 @@ mod describe;
 pub mod dialect;
 pub mod member_steps;
 pub mod messages;
+mod narrator;
 pub mod pd;
 pub mod script;
 pub mod split_steps;

@@ -14,7 +14,7 @@ use proto::raft_cmdpb::{
     RaftCmdRequest, RaftCmdResponse, RaftRequestHeader, Request, SplitRequest,
 };
 use sim::cluster::dialect::Answer;
-use sim::cluster::protocol::{Cluster, Micros, NodeId, RegionView, Role};
+use sim::cluster::protocol::{Cluster, Micros, NodeId, RegionView, Role, Status};
 use sim::cluster::setup::{SECOND, Setup};
 use sim::failure::{Failure, Outcome, show};
 use sim::harness::Run;
@@ -53,6 +53,15 @@ impl CommandOutcome {
                 None => CommandOutcome::Done(Box::new(response)),
             },
             Err(error) => CommandOutcome::Other(error.to_string()),
+        }
+    }
+
+    /// Decodes a store's response or status.
+    pub(super) fn of_reply(reply: &Result<impl AsRef<[u8]>, Status>) -> Self {
+        match reply {
+            Ok(bytes) => CommandOutcome::of(bytes.as_ref()),
+            Err(status) if status.definite => CommandOutcome::Refused(status.text.clone()),
+            Err(status) => CommandOutcome::Other(format!("uncertain: {}", status.text)),
         }
     }
 

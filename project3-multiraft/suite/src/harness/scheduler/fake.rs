@@ -11,7 +11,8 @@ use proto::metapb::PeerRole;
 use proto::pdpb::RegionHeartbeatResponse;
 use sim::failure::{Failure, Outcome};
 
-use super::world::{Pd, Shape, told};
+use super::world::{Pd, Shape};
+use crate::harness::notation;
 
 /// A cluster of simulated stores.
 pub struct Fake {
@@ -193,7 +194,7 @@ pub(crate) fn obey(
         Err(Failure::broke(
             what,
             format!("the region: {shape}"),
-            format!("the order: {}", told(order)),
+            format!("the order: {}", notation::order(order)),
         ))
     };
     if let Some(transfer) = &order.transfer_leader {

@@ -8,7 +8,8 @@ use proto::pdpb::{PutStoreRequest, RegionHeartbeatResponse, StoreHeartbeatReques
 
 use super::protocol::{Input, Now};
 use super::shape::Shape;
-use super::world::{TAIL, told};
+use super::world::TAIL;
+use crate::harness::notation;
 
 /// The number of orders that a failure lists.
 const ORDERS: usize = 12;
@@ -87,7 +88,7 @@ impl Overview {
             return;
         }
         // The stores identify the peers, so their long ids are left out.
-        let text = told(order);
+        let text = notation::order(order);
         let words: Vec<&str> =
             text.split(' ').filter(|word| word.parse::<u64>().is_err()).collect();
         let order = words.join(" ").replace("to on", "to");

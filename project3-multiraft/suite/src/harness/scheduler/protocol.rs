@@ -16,18 +16,7 @@ impl Protocol for Scheduler {
     type Effect = Effect;
 
     fn describe(input: &Input) -> String {
-        match input {
-            Input::Open { .. } => "the scheduler's start".into(),
-            Input::Calls(calls, _) => match &calls[..] {
-                [(rpc, _)] => rpc.clone(),
-                [(rpc, _), others @ ..] => format!("{rpc}, and {} more requests", others.len()),
-                [] => "no request".into(),
-            },
-            Input::Tick(_) => "a tick".into(),
-            Input::Look(step, _) => format!("the check of the step {step:?}"),
-            Input::Advance { steps, .. } => format!("`Operator::advance` with the steps {steps:?}"),
-            other => format!("{other:?}"),
-        }
+        super::describe::input(input)
     }
 }
 

@@ -4,6 +4,7 @@ use proto::metapb::{self, Peer, PeerRole, RegionEpoch};
 use proto::pdpb::{PeerStats, RegionHeartbeatRequest};
 
 use super::world::{TAIL, TAIL_START};
+use crate::harness::notation;
 
 /// Returns the id that these tests use for a region's peer on a store.
 pub fn peer_id(region: u64, store: u64) -> u64 {
@@ -108,22 +109,7 @@ impl Shape {
 
     /// Returns the peers with their roles and conditions: `s1 (leader) s2 s3 (learner, pending)`.
     pub(crate) fn members(&self) -> String {
-        let member = |peer: &Peer| {
-            let store = peer.store_id;
-            let marks = [
-                ("leader", self.leader_store() == store),
-                ("learner", peer.role() == PeerRole::Learner),
-                ("pending", self.pending.contains(&store)),
-                ("down", self.down.contains(&store)),
-            ];
-            let marks: Vec<&str> = marks.iter().filter(|mark| mark.1).map(|mark| mark.0).collect();
-            if marks.is_empty() {
-                format!("s{store}")
-            } else {
-                format!("s{store} ({})", marks.join(", "))
-            }
-        };
-        self.peers.iter().map(member).collect::<Vec<_>>().join(" ")
+        notation::stores(&self.beat())
     }
 
     /// Returns the region's metadata.

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use prost::Message;
-use proto::metapb::{Peer, Store};
+use proto::metapb::Store;
 use proto::pdpb::{
     self, BootstrapRequest, GetRegionByIdRequest, GetRegionRequest, GetRegionResponse,
     PutStoreRequest, RegionHeartbeatRequest, RegionHeartbeatResponse, RequestHeader,
@@ -21,20 +21,17 @@ use sim::harness::Run;
 use sim::link::Link;
 use sim::rng::Rng;
 use sim::seam::{read_frame, write_frame};
+use sim::trace::Story;
 
+use super::narrator::{Narrator, SCHEDULER};
 use super::overview::Overview;
 use super::protocol::{Change, Effect, Input, Now, PUT_REGION, Scheduler, Settings};
 pub use super::shape::{Shape, peer_id};
 use crate::harness::notation;
+pub use crate::harness::notation::TAIL_START;
 
 /// One run of a test.
 pub type World<'a> = Run<'a, Scheduler>;
-
-/// The start key of the tail region: the memcomparable encoding of eight `ff` bytes.
-pub const TAIL_START: [u8; 18] = [
-    0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, // one full group and its marker
-    0, 0, 0, 0, 0, 0, 0, 0, 0xf7, // the empty last group
-];
 
 /// The region id of the tail in these tests.
 pub const TAIL: u64 = 2;
@@ -60,6 +57,7 @@ pub struct Pd<'w, 'a> {
     pub(super) unsynced: Vec<(Vec<u8>, Option<Vec<u8>>)>,
     /// The cluster that a failure lists, after [`Pd::list_cluster`].
     pub(super) overview: Option<Overview>,
+    narrator: Narrator,
 }
 
 /// A request, with its RPC and its response type.
@@ -128,6 +126,7 @@ impl<'w, 'a> Pd<'w, 'a> {
         disk: BTreeMap<Vec<u8>, Vec<u8>>,
     ) -> Outcome<Self> {
         let link = run.start()?;
+        run.tell(Story::start_over);
         let now = Now { uptime: 0, wall: DAWN };
         let mut pd = Pd {
             run,
@@ -140,6 +139,7 @@ impl<'w, 'a> Pd<'w, 'a> {
             disk,
             unsynced: Vec::new(),
             overview: None,
+            narrator: Narrator::default(),
         };
         pd.open()?;
         Ok(pd)
@@ -178,6 +178,13 @@ impl<'w, 'a> Pd<'w, 'a> {
     pub fn crash(&mut self) -> Outcome {
         let kept = self.run.rng.below(self.unsynced.len() + 1);
         let unsynced = std::mem::take(&mut self.unsynced);
+        let loss = |story: &mut Story| {
+            story.power_cut(
+                SCHEDULER,
+                &format!("keeps {kept} of {} unsynced pairs", unsynced.len()),
+            );
+        };
+        self.run.tell(loss);
         self.write(unsynced.into_iter().take(kept));
         self.orders.clear();
         self.link = self.run.start()?;
@@ -202,6 +209,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     pub(crate) fn restore(&mut self, copy: BTreeMap<Vec<u8>, Vec<u8>>) -> Outcome {
         self.unsynced.clear();
         self.disk = copy;
+        self.run.tell(|story| story.fault(SCHEDULER, "its disk is replaced by an earlier copy"));
         self.crash()
     }
 
@@ -220,7 +228,9 @@ impl<'w, 'a> Pd<'w, 'a> {
             self.run.describe_state(lines);
         }
         let mut others = Vec::new();
+        self.run.tell(|story| self.narrator.input(story, &input));
         for effect in self.link.exchange(input)? {
+            self.run.tell(|story| self.narrator.effect(story, &effect));
             match effect {
                 Effect::Save { writes, sync } => {
                     let writes = writes.into_iter();
@@ -279,7 +289,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     /// # Errors
     /// As [`Pd::start`], or the response contains an error.
     pub fn done<Q: Call>(&mut self, request: Q) -> Outcome<Q::Response> {
-        let text = notation::request(Q::METHOD, &request);
+        let text = notation::request(Q::METHOD, &request.encode_to_vec());
         let response = self.call(request)?;
         match Q::header(&response).and_then(|header| header.error.clone()) {
             None => Ok(response),
@@ -296,7 +306,7 @@ impl<'w, 'a> Pd<'w, 'a> {
     /// # Errors
     /// As [`Pd::start`], or the response contains no error.
     pub fn refused<Q: Call>(&mut self, request: Q) -> Outcome<pdpb::Error> {
-        let text = notation::request(Q::METHOD, &request);
+        let text = notation::request(Q::METHOD, &request.encode_to_vec());
         let response = self.call(request)?;
         Q::header(&response).and_then(|header| header.error.clone()).ok_or_else(|| {
             Failure::broke(
@@ -566,27 +576,4 @@ fn decode<R: Message + Default>(bytes: &[u8]) -> Outcome<R> {
 /// Returns the failure for an answer that breaks the protocol.
 pub(crate) fn nonsense(what: &str) -> Failure {
     Failure::Ended { how: format!("the scheduler sent an invalid answer: {what}") }
-}
-
-/// Returns a short text for an order, such as `r8: add learner 9 on s3`.
-pub fn told(order: &RegionHeartbeatResponse) -> String {
-    use proto::eraftpb::ConfChangeType;
-    let on = |peer: Option<Peer>| {
-        peer.map_or("no peer".into(), |peer| format!("{} on s{}", peer.id, peer.store_id))
-    };
-    let what = if let Some(change) = &order.change_peer {
-        let kind = match change.change_type() {
-            ConfChangeType::AddNode => "add",
-            ConfChangeType::RemoveNode => "remove",
-            ConfChangeType::AddLearnerNode => "add learner",
-        };
-        format!("{kind} {}", on(change.peer))
-    } else if let Some(transfer) = &order.transfer_leader {
-        format!("transfer to {}", on(transfer.peer))
-    } else if let Some(split) = &order.split_region {
-        format!("split at {} keys", split.keys.len())
-    } else {
-        "nothing".into()
-    };
-    format!("r{}: {what}", order.region_id)
 }

@@ -7,11 +7,11 @@ use prost::Message as _;
 use proto::metapb::Region;
 use proto::pdpb::{AskBatchSplitResponse, RegionHeartbeatResponse, SplitId, SplitRegion};
 use proto::raft_cmdpb::RaftCmdRequest;
-use raftkv_harness::call_log::list;
 use sim::cluster::protocol::Cluster;
 use sim::failure::Outcome;
 use sim::harness::Run;
 use sim::history::boundary as show_boundary;
+use sim::notation::list;
 
 use crate::harness::store::cases::{
     Call, Case, Check, Checks, SharedStore, Slot, check_all, slots,

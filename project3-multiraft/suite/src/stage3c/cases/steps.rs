@@ -13,7 +13,7 @@ use sim::failure::Outcome;
 use crate::harness::notation;
 use crate::harness::scheduler::cases::{Case, Check, Choices, Health, check_all};
 use crate::harness::scheduler::protocol::{Scheduler, Step};
-use crate::harness::scheduler::world::{Pd, Shape, World, told};
+use crate::harness::scheduler::world::{Pd, Shape, World};
 use crate::stage3c::operator::{eight, look};
 use crate::stage3c::plan::named;
 
@@ -77,7 +77,7 @@ impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "`is_done` is {}", self.is_done)?;
         if self.order != RegionHeartbeatResponse::default() {
-            write!(f, ", and the order is `{}`", told(&self.order))?;
+            write!(f, ", and the order is `{}`", notation::order(&self.order))?;
         }
         match self.order.change_peer.as_ref().and_then(|change| change.peer) {
             Some(peer) => write!(f, ", with the role {}", peer.role().as_str_name()),

@@ -151,9 +151,17 @@ impl Dialect for Oracle {
                 Some(given) => said(&given.method, format!("answer {}", given.id)),
                 None => said("nonsense", String::new()),
             },
-            Channel::Scheduler if to == ORACLE => {
-                said("Oracle", format!("{:?}", decode::<ToOracle>(bytes)))
-            }
+            Channel::Scheduler if to == ORACLE => match decode(bytes) {
+                Some(ToOracle::Timestamp(id)) => {
+                    said("Oracle", format!("request {id}: a timestamp"))
+                }
+                Some(ToOracle::Region(id, key)) => said(
+                    "Oracle",
+                    format!("request {id}: the region of {}", sim::history::boundary(&key)),
+                ),
+                Some(ToOracle::SafePoint) => said("Oracle", "the safe point".into()),
+                None => said("nonsense", String::new()),
+            },
             _ => self.regions.message(from, to, channel, bytes),
         }
     }

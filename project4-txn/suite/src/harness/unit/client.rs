@@ -18,6 +18,7 @@ use sim::failure::{Failure, Outcome as Verdict};
 use sim::harness::Run;
 use sim::link::Link;
 
+use super::narrator::Narrator;
 use super::protocol::{Coordinator, Effect, Input, Key, Outcome, Settings, What};
 use crate::harness::rows::text;
 use crate::harness::world::Brief;
@@ -73,7 +74,7 @@ impl Sent {
         keys
     }
 
-    fn method(&self) -> &'static str {
+    pub(super) fn method(&self) -> &'static str {
         match &self.asked {
             StoreRequest::BatchGet(_) => "KvBatchGet",
             StoreRequest::Prewrite(_) => "KvPrewrite",
@@ -114,6 +115,7 @@ pub struct ClientUnderTest<'w, 'a> {
     sent: Vec<Sent>,
     done: Vec<Outcome>,
     wakes_at: Option<u64>,
+    narrator: Narrator,
     /// The number of requests for regions so far.
     pub region_asks: u32,
     /// Unanswered requests for timestamps, if `keeps_timestamps` is set.
@@ -176,6 +178,7 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
             sent: Vec::new(),
             done: Vec::new(),
             wakes_at: None,
+            narrator: Narrator::default(),
             region_asks: 0,
             kept: Vec::new(),
             keeps_timestamps: false,
@@ -227,7 +230,10 @@ impl<'w, 'a> ClientUnderTest<'w, 'a> {
         let mut queue = vec![what];
         while let Some(what) = queue.pop() {
             self.run.count_input();
-            for effect in self.link.exchange(Input { now: self.now, what })? {
+            let input = Input { now: self.now, what };
+            self.run.tell(|story| self.narrator.input(story, &input));
+            for effect in self.link.exchange(input)? {
+                self.run.tell(|story| self.narrator.effect(story, &effect));
                 match effect {
                     Effect::AskTimestamp(id) if self.keeps_timestamps => self.kept.push(id),
                     Effect::AskTimestamp(id) => queue.push(What::Timestamp(id, self.next_ts())),
@@ -409,7 +415,7 @@ pub fn locked(key: &[u8], primary: &[u8], start: u64) -> KeyError {
     KeyError { locked: Some(lock), ..Default::default() }
 }
 
-fn decode(method: &str, bytes: &[u8]) -> Verdict<StoreRequest> {
+pub(super) fn decode(method: &str, bytes: &[u8]) -> Verdict<StoreRequest> {
     fn as_message<M: Message + Default>(bytes: &[u8]) -> Option<M> {
         M::decode(bytes).ok()
     }

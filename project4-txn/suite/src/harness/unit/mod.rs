@@ -2,4 +2,5 @@
 
 pub(crate) mod brief;
 pub(crate) mod client;
+mod narrator;
 pub mod protocol;

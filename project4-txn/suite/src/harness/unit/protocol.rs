@@ -12,6 +12,10 @@ pub struct Coordinator;
 impl Protocol for Coordinator {
     type Input = Input;
     type Effect = Effect;
+
+    fn describe(input: &Input) -> String {
+        super::narrator::call(&input.what)
+    }
 }
 
 /// A user key.

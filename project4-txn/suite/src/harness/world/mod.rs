@@ -36,7 +36,7 @@ pub use expect::{expect_ok, show_error, wrong};
 use last_call::LastCall;
 pub(crate) use read_errors::{expect_read_errors, expect_reader_errors};
 use recorder::Recorder;
-pub(crate) use recorder::asked;
+pub(crate) use recorder::{asked, call};
 pub use requests::*;
 
 /// One run of a test.
@@ -156,6 +156,8 @@ impl<'w, 'a> Store<'w, 'a> {
         }
         let changes =
             !matches!(input, Input::Look | Input::Ask(..) | Input::Count | Input::Key(..));
+        let is_plain_call = matches!(input, Input::Key(..) | Input::Steps(..));
+        let plain_call = (is_plain_call && self.recorder.on()).then(|| call(&input));
         let (mut effects, mut told) = (Vec::new(), Vec::new());
         for mut effect in self.link.exchange(input)? {
             advice::remove_advice(&mut effect);
@@ -168,6 +170,9 @@ impl<'w, 'a> Store<'w, 'a> {
                 Effect::Waiting(count) => self.waiting = count,
                 other => effects.push(other),
             }
+        }
+        if let Some(call) = plain_call {
+            self.recorder.calls(call, &effects);
         }
         if changes
             && self.recorder.on()

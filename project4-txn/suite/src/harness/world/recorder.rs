@@ -11,10 +11,12 @@ use std::collections::BTreeMap;
 
 use prost::Message;
 use proto::kvrpcpb as pb;
+use sim::failure::show;
+use sim::notation::list;
 use sim::trace::{Event, Trace};
 
 use super::show_error;
-use crate::harness::protocol::{Fact, Question, Trouble};
+use crate::harness::protocol::{Change, Effect, Fact, Input, Question, Step, Trouble};
 use crate::harness::rows::{Kind, Row, show_fact, text};
 
 /// A trace under construction.
@@ -57,9 +59,7 @@ impl Recorder {
         // The hash covers the whole run, so it continues.
         trace.mix(&[self.trace.hash()], &[]);
         *self = Recorder { trace, ..Recorder::new(self.on, self.seed) };
-        let clock = Some("step".to_owned());
-        let seed = self.seed;
-        self.line(Event::Start { trace: 1, seed, clock, nodes: vec![1], clients: Vec::new() });
+        self.line(Event::start(self.seed, Some("step"), vec![1], Vec::new()));
         self.opens();
     }
 
@@ -108,20 +108,19 @@ impl Recorder {
             return;
         }
         let (op, key) = (usize::try_from(number).unwrap_or_default(), text(key));
-        let words = match question {
-            Question::Lock => format!("load_lock of {key}"),
-            Question::SeekWrite(ts) => format!("seek_write of {key} at {ts}"),
-            Question::SeekChange(ts) => format!("seek_change of {key} at {ts}"),
-            Question::Value(ts) => format!("get_value of {key} at {ts}"),
-            Question::Record(start) => format!("find_record of txn {start} on {key}"),
-            Question::NewestCommit => format!("newest_commit of {key}"),
-        };
+        let words = ask(&key, question);
         self.line(Event::Call { op, client: 0, n: 1, txn: None, text: words, key });
         let (how, text) = match answer {
             Ok(fact) => ("ok", show_fact(question, fact, &[])),
             Err(trouble) => ("never", trouble.text.clone()),
         };
         self.line(Event::Return { op, how: how.to_owned(), text });
+    }
+
+    /// Records a call that is not a request, with its results.
+    pub fn calls(&mut self, input: String, effects: &[Effect]) {
+        let effects = effects.iter().filter_map(result).collect();
+        self.line(Event::Exchange { n: 1, input, effects });
     }
 
     /// Compares the storage's content with the previous one, and records the differences.
@@ -160,6 +159,70 @@ impl Recorder {
             }
         }
         (self.locks, self.records) = (locks, records);
+    }
+}
+
+/// Formats an input as the call that it causes.
+pub(crate) fn call(input: &Input) -> String {
+    match input {
+        Input::Key(key, ts) => {
+            format!("the engine keys of {} at {ts}, and their decoding", show(key))
+        }
+        Input::Steps(start, steps) => format!("txn {start}: {}", list(steps, ", ", step)),
+        Input::Ask(key, questions) => list(questions, ", ", |question| ask(&text(key), *question)),
+        Input::Calls(calls) => list(calls, " and ", |(_, method, bytes)| asked(method, bytes).text),
+        Input::Open { .. } => "the store's start".into(),
+        Input::Pass(millis) => format!("{millis} ms pass"),
+        Input::SetTerm(_)
+        | Input::Fail(_)
+        | Input::Unsync { .. }
+        | Input::Sync { .. }
+        | Input::Load(_)
+        | Input::Look
+        | Input::Count => "the test prepares or reads the storage".into(),
+    }
+}
+
+fn ask(key: &str, question: Question) -> String {
+    match question {
+        Question::Lock => format!("load_lock of {key}"),
+        Question::SeekWrite(ts) => format!("seek_write of {key} at {ts}"),
+        Question::SeekChange(ts) => format!("seek_change of {key} at {ts}"),
+        Question::Value(ts) => format!("get_value of {key} at {ts}"),
+        Question::Record(start) => format!("find_record of txn {start} on {key}"),
+        Question::NewestCommit => format!("newest_commit of {key}"),
+    }
+}
+
+fn step(step: &Step) -> String {
+    match step {
+        Step::PutLock(key, _) => format!("put_lock {}", text(key)),
+        Step::Unlock(key) => format!("unlock {}", text(key)),
+        Step::PutValue(key, value) => format!("put_value {}={}", text(key), show(value)),
+        Step::DeleteValue(key) => format!("delete_value {}", text(key)),
+        Step::PutWrite(key, ts, _) => format!("put_write {}@{ts}", text(key)),
+    }
+}
+
+/// Formats the result of [`Input::Key`] or [`Input::Steps`].
+fn result(effect: &Effect) -> Option<String> {
+    let change = |change: &Change| match change {
+        Change::Put(cf, key, _) => format!("put {} in {cf:?}", show(key)),
+        Change::Delete(cf, key) => format!("delete {} in {cf:?}", show(key)),
+        Change::DeleteRange(cf, start, end) => {
+            format!("delete [{}, {}) in {cf:?}", show(start), show(end))
+        }
+    };
+    match effect {
+        Effect::Key(lock, version, decoded) => {
+            let decoded = match decoded {
+                Ok((key, ts)) => format!("{} at {ts}", show(key)),
+                Err(trouble) => format!("the error `{}`", trouble.text),
+            };
+            Some(format!("lock {}, version {}, decoded {decoded}", show(lock), show(version)))
+        }
+        Effect::Changes(changes) => Some(format!("[{}]", list(changes, ", ", change))),
+        _ => None,
     }
 }
 

@@ -64,9 +64,8 @@ impl Recorder {
             return;
         }
         if self.trace.lines().is_empty() {
-            let clock = Some(if now.is_some() { "tick" } else { "step" }.to_owned());
-            let (seed, nodes, clients) = (self.seed, Vec::new(), Vec::new());
-            self.trace.line(0, || Event::Start { trace: 1, seed, clock, nodes, clients });
+            let clock = if now.is_some() { "tick" } else { "step" };
+            self.trace.line(0, || Event::start(self.seed, Some(clock), Vec::new(), Vec::new()));
         }
         let t = if let Some(now) = now {
             now * UNIT

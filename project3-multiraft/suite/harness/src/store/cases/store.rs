@@ -6,10 +6,10 @@ use proto::metapb::Region;
 use proto::pdpb::{RegionHeartbeatRequest, ReportBatchSplitRequest};
 use proto::raft_cmdpb::RaftCmdRequest;
 use proto::raft_serverpb::RaftMessage;
-use raftkv_harness::call_log::list;
 use sim::cluster::protocol::{Channel, Cluster, Event, Lane, RegionView, Role};
 use sim::failure::Outcome;
 use sim::harness::Run;
+use sim::notation::list;
 
 use super::{Call, Case, Checks, Seen, Slot, slots, snapshot};
 use crate::notation;

@@ -20,10 +20,12 @@ use std::fmt::Display;
 
 use sim::contract::{Checks, begin_small_case};
 use sim::failure::{Failure, Outcome};
+use sim::trace::Story;
 
 pub(crate) use decision::Decision;
 pub(crate) use scene::{FIRST_ID, Health, Host, Report, Scene, Silence};
 
+use super::narrator::SCHEDULER;
 use super::protocol::{Input, Now, Settings};
 use super::world::{DAWN, Pd, World};
 
@@ -172,8 +174,10 @@ impl Pd<'_, '_> {
         settings: Settings,
         disk: BTreeMap<Vec<u8>, Vec<u8>>,
     ) -> Outcome {
+        self.run.tell(Story::start_over);
         self.settings = settings;
         self.disk = disk;
+        self.unsynced.clear();
         self.disk.insert(b"cluster_id".to_vec(), CLUSTER.to_be_bytes().to_vec());
         self.cluster = CLUSTER;
         self.now = Now { uptime: 0, wall: DAWN };
@@ -182,6 +186,9 @@ impl Pd<'_, '_> {
 
     /// Restarts the scheduler in the same subject. All unsynced writes are lost.
     pub(crate) fn restart(&mut self) -> Outcome {
+        if !self.unsynced.is_empty() {
+            self.run.tell(|story| story.power_cut(SCHEDULER, "loses all unsynced pairs"));
+        }
         self.unsynced.clear();
         self.orders.clear();
         self.now.uptime = 0;
