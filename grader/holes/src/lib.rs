@@ -1,15 +1,16 @@
-//! Two macros that read the course's sources while they are compiled.
+//! Macros that know about holes. Two of them read the course's sources while they are compiled.
 //!
 //! [`unwritten!`] tells the servers which holes are not written yet. It searches with the grader's
 //! own function, so a server and `cargo grade list` always agree. [`graded_tests!`] lists the tests
-//! of a file, so that each test is written in one place.
+//! of a file, so that each test is written in one place. [`macro@skip_if_unwritten`] marks a given unit
+//! test that runs a student's code.
 //!
 //! Build scripts could do the same, but cargo would run them before every graded build.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
-use proc_macro::{Span, TokenStream, TokenTree};
+use proc_macro::{Delimiter, Group, Span, TokenStream, TokenTree};
 
 #[path = "../../src/model/hole_calls.rs"]
 mod hole_calls;
@@ -52,6 +53,38 @@ pub fn graded_tests(protocol: TokenStream) -> TokenStream {
     format!("pub(crate) fn tests() -> Vec<sim::harness::Test<{protocol}>> {{ {list} }}")
         .parse()
         .expect("the names come from valid Rust")
+}
+
+/// Skips a given test, by name, if it reaches an unwritten hole. Put it below `#[test]`.
+///
+/// Cargo stops at the first program with a failed test. Without this, a test that needs a later stage
+/// or extra credit would keep `cargo test` from the graded tests.
+///
+/// The test's own thread must panic, in the hole or with the refusal of `Holes::require`. If a server
+/// or a task would swallow the hole's panic, begin the test with that call.
+#[proc_macro_attribute]
+pub fn skip_if_unwritten(_: TokenStream, test: TokenStream) -> TokenStream {
+    const HANDLER: &str = r#"
+        if let Err(panic) = outcome {
+            let message = panic.downcast_ref::<String>().map_or("", String::as_str);
+            if ![" is not written yet", " (unwritten: "].iter().any(|end| message.contains(end)) {
+                std::panic::resume_unwind(panic);
+            }
+            let thread = std::thread::current();
+            let name = thread.name().unwrap_or("a test");
+            let line = format!("SKIPPED: {name}: {message}\n");
+            // The test runner hides the output of `eprintln!` when a test passes.
+            let _ = std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes());
+        }"#;
+    let code = |text: &str| text.parse::<TokenStream>().expect("valid Rust");
+    let mut tokens: Vec<TokenTree> = test.into_iter().collect();
+    let mut closure = code("||");
+    closure.extend(tokens.pop());
+    let mut body = code("let outcome = std::panic::catch_unwind");
+    body.extend([TokenTree::Group(Group::new(Delimiter::Parenthesis, closure))]);
+    body.extend([code(";"), code(HANDLER)]);
+    tokens.push(TokenTree::Group(Group::new(Delimiter::Brace, body)));
+    tokens.into_iter().collect()
 }
 
 fn search(path: &Path, ids: &mut Vec<String>) -> io::Result<()> {

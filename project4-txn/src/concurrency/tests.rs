@@ -39,6 +39,7 @@ fn may_read(concurrency: &Concurrency, at: u64) -> bool {
 
 /// In a cluster, the key's next write goes to another leader, so a kept lock would stay forever.
 #[test]
+#[holes::skip_if_unwritten]
 fn a_store_of_a_cluster_keeps_no_lock_after_its_request() {
     let concurrency = Concurrency::in_cluster();
     let locks = concurrency.promise(ts(11), lock(), [KEY]);

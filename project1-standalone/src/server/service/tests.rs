@@ -17,6 +17,7 @@ use tonic::{Code, Request, Status};
 
 use crate::latches::Latches;
 use crate::raw::RawApi;
+use crate::server::holes::HOLES;
 use crate::server::{SystemClock, TikvService, TimeLimit};
 use crate::storage::{MemReader, MemStorage};
 use crate::{Error, Modify, Result, Storage};
@@ -65,7 +66,9 @@ impl Storage for Gated {
 /// A call that reaches the client's time limit ends with DEADLINE_EXCEEDED. (tonic's server alone
 /// would answer CANCELLED.)
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn a_call_ends_at_the_limit_of_its_client() {
+    HOLES.require("this test", &["1"]).unwrap();
     let storage = Arc::new(Gated::default());
     let raw = RawApi::new(storage.clone(), Latches::new(), Arc::new(SystemClock));
     let mut service = TimeLimit::new(TikvService::new(raw).into_server());
@@ -88,7 +91,9 @@ async fn a_call_ends_at_the_limit_of_its_client() {
 /// replaces "absent" with `b` must wait and then find `a`. Otherwise `b` would overwrite a value
 /// that the second client never saw.
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn a_client_that_hangs_up_does_not_let_go_of_its_latch() {
+    HOLES.require("this test", &["1"]).unwrap();
     let storage = Arc::new(Gated::default());
     let raw = RawApi::new(storage.clone(), Latches::new(), Arc::new(SystemClock));
     let service = TikvService::new(raw);
@@ -136,7 +141,9 @@ async fn write_blindly(service: TikvService<Gated>, call: usize) {
 }
 
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn a_swap_does_not_undo_a_write_that_is_on_its_way() {
+    HOLES.require("this test", &["1"]).unwrap();
     for call in 0..5 {
         let storage = Arc::new(Gated::default());
         let raw = RawApi::new(storage.clone(), Latches::new(), Arc::new(SystemClock));
@@ -177,7 +184,9 @@ impl Storage for Broken {
 }
 
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn a_repeated_swap_does_not_deny_its_own_write() {
+    HOLES.require("this test", &["1"]).unwrap();
     let raw = RawApi::new(Arc::new(MemStorage::new()), Latches::new(), Arc::new(SystemClock));
     let service = TikvService::new(raw);
     let swap = async |is_retry_request| {
@@ -197,6 +206,7 @@ async fn a_repeated_swap_does_not_deny_its_own_write() {
 }
 
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn local_damage_is_a_status() {
     let corrupt = Error::Corrupt { file: "kv.redb".into(), what: "a checksum".into() };
     let failed = Error::Io { doing: "commit a batch", what: "no space left".into() };

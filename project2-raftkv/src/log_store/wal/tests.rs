@@ -100,6 +100,7 @@ fn open(dir: &Path) -> WalLog {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn the_journaled_log_has_all_written_entries() {
     let cases = std::env::var("LOG_CASES").map_or(20, |text| text.parse().expect("a number"));
     for seed in 0..cases {

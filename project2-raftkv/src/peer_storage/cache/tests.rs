@@ -34,6 +34,7 @@ impl LogStore for Counted {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn entries_are_read_from_memory_until_they_were_handed_out() {
     let log = Arc::new(Counted::default());
     let region = Region { id: 1, ..Region::default() };

@@ -182,6 +182,7 @@ fn messages_of(node: &mut RawNode<MemStorage>) -> Vec<Message> {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn writers_above_the_rate_of_a_link_get_that_rate_and_a_quiet_region_still_commits() {
     const TICKS: usize = 2_400;
     const WRITERS_PER_REGION: u64 = 7;
@@ -211,6 +212,7 @@ fn writers_above_the_rate_of_a_link_get_that_rate_and_a_quiet_region_still_commi
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn the_entries_for_a_slow_follower_wait_in_the_log_and_cross_the_link_once() {
     const BURST_TICKS: u64 = 200;
     let mut model = Model::new(&[LEADER, SLOW, FAST]);

@@ -45,6 +45,7 @@ impl Scene {
 
 /// A built snapshot keeps the store from reusing the pages of its file.
 #[test]
+#[holes::skip_if_unwritten]
 fn an_unused_snapshot_is_released() {
     let mut scene = Scene::asleep();
     let built = Job::Build { region: REGION, part_bytes: 1 << 10 }.run(&scene.kv);
@@ -57,6 +58,7 @@ fn an_unused_snapshot_is_released() {
 
 /// While a split is being prepared, the patrol leaves its region out.
 #[test]
+#[holes::skip_if_unwritten]
 fn a_split_without_an_answer_of_the_scheduler_is_given_up() {
     let mut scene = Scene::asleep();
     scene.store.ask_for_split(REGION, vec![encode(b"m").into()]);
@@ -67,6 +69,7 @@ fn a_split_without_an_answer_of_the_scheduler_is_given_up() {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn the_proposal_of_a_split_wakes_its_region() {
     let mut scene = Scene::asleep();
     scene.store.ask_for_split(REGION, vec![encode(b"m").into()]);
@@ -85,6 +88,7 @@ impl PeerObserver for Leads {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn observers_learn_that_a_destroyed_leader_no_longer_leads() {
     let mut scene = Scene::asleep();
     let (observer, changes) = channel();

@@ -48,6 +48,7 @@ impl Scene {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn an_old_epoch_is_answered_with_the_parts_of_the_split_and_no_other_region() {
     assert_eq!(Scene::split_at(&["m".into()]).named_regions(), [PARENT, NEW]);
     let three_parts = Scene::split_at(&["k".into(), "p".into()]);
@@ -55,6 +56,7 @@ fn an_old_epoch_is_answered_with_the_parts_of_the_split_and_no_other_region() {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn an_answer_has_a_limited_number_of_new_regions() {
     let keys: Vec<String> = (0..=MAX_NEW_REGIONS).map(|n| format!("m{n:02}")).collect();
     assert_eq!(Scene::split_at(&keys).named_regions().len(), 1 + MAX_NEW_REGIONS);

@@ -129,6 +129,7 @@ impl Group {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn a_lease_ends_before_another_store_leads_at_any_rates_of_ticks() {
     let rates = [[1, 1, 1], [20, 1, 1], [3, 1, 1], [1, 20, 20], [1, 1, 20], [20, 20, 3]];
     for (strides, seed) in rates.into_iter().flat_map(|strides| [(strides, 1), (strides, 2)]) {
@@ -146,6 +147,7 @@ fn a_lease_ends_before_another_store_leads_at_any_rates_of_ticks() {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn slow_stores_fall_asleep_in_time_and_do_not_look_dead() {
     let mut group = Group::led_by_first(1);
     group.strides = [20; 3];
@@ -159,6 +161,7 @@ fn slow_stores_fall_asleep_in_time_and_do_not_look_dead() {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn a_slow_leader_reports_only_news_in_time() {
     for idle_time in [0, 20 * SECOND] {
         let mut group = Group::led_by_first(1);
@@ -176,6 +179,7 @@ fn a_slow_leader_reports_only_news_in_time() {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn a_slow_leader_hands_over_between_two_heartbeats() {
     let mut group = Group::led_by_first(1);
     group.strides = [20; 3];
@@ -186,6 +190,7 @@ fn a_slow_leader_hands_over_between_two_heartbeats() {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn a_region_falls_asleep_over_a_slow_link() {
     let mut group = Group::led_by_first(1);
     group.latency = 80_000;

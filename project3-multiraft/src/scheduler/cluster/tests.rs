@@ -34,6 +34,7 @@ fn report(header: RequestHeader, id: u64, start: Vec<u8>, end: Vec<u8>) -> Regio
 
 /// A client that continues after the last region of each response finds every region exactly once.
 #[test]
+#[holes::skip_if_unwritten]
 fn a_client_with_the_usual_limit_can_scan_all_regions() {
     const REGIONS: u64 = 400;
     let mut cluster = Cluster::open(Config::default(), [], 1, 0).unwrap();

@@ -150,6 +150,7 @@ fn a_batch_at_the_limit_makes_an_entry_that_is_taken() {
 /// that finds their locks sends one ResolveLock and then expects the region to have no more of
 /// them.
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn all_locks_of_a_region_are_resolved_before_the_answer() {
     for (count, len, value) in [(97_000, 16, 0), (28_800, 16, 200), (1_500, 4_000, 0)] {
         let (store, keys) = (Store::new(), keys(count, len));
@@ -171,6 +172,7 @@ async fn all_locks_of_a_region_are_resolved_before_the_answer() {
 /// The same holds for requests that name the keys, and for requests that list several transactions.
 /// The locks of other transactions stay.
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn each_form_of_resolve_lock_is_written_in_portions() {
     let info = TxnInfo { txn: START.get(), status: 0 };
     let all = keys(1_500, 4_000);
@@ -193,6 +195,7 @@ async fn each_form_of_resolve_lock_is_written_in_portions() {
 /// A rollback of many keys is refused as a whole if one of them is committed, even if it needs
 /// several log entries.
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn a_large_rollback_is_all_or_nothing() {
     let (store, keys) = (Store::new(), keys(1_500, 4_000));
     let request = BatchRollbackRequest {
@@ -221,6 +224,7 @@ async fn a_large_rollback_is_all_or_nothing() {
 /// that needs several log entries starts with the primary. Without the primary lock, no client can
 /// commit a transaction that is half rolled back.
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn a_large_rollback_begins_with_the_async_primary() {
     let (store, keys) = (Store::new(), keys(1_500, 4_000));
     let primary = keys.last().unwrap();
@@ -241,6 +245,7 @@ async fn a_large_rollback_begins_with_the_async_primary() {
 }
 
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn many_pessimistic_locks_are_released() {
     let (store, keys) = (Store::new(), keys(2_000, 8_000));
     store.lock(LockKind::Pessimistic, &keys, b"").await;
@@ -258,6 +263,7 @@ async fn many_pessimistic_locks_are_released() {
 /// Garbage collection also writes its deletions in several log entries. The version that a reader
 /// at the safe point sees stays.
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn keys_with_many_versions_are_collected() {
     for (keys, versions) in [(keys(20, 16), 11_500), (keys(3, 8_000), 600)] {
         let store = Store::new();

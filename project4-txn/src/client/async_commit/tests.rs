@@ -47,6 +47,7 @@ fn refused() -> Answer {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn the_last_prewrite_commits_at_the_largest_timestamp() {
     let (mut client, sent) = committing(b"z");
     assert!(sent.iter().all(|(_, request)| request.use_async_commit));
@@ -64,6 +65,7 @@ fn the_last_prewrite_commits_at_the_largest_timestamp() {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn one_store_without_a_timestamp_leads_to_two_phases() {
     for chosen in [[0, 20], [20, 0]] {
         let (mut client, sent) = committing(b"z");
@@ -75,6 +77,7 @@ fn one_store_without_a_timestamp_leads_to_two_phases() {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn keys_above_the_limit_lead_to_two_phases() {
     for (len, expected) in [(MAX_KEY_BYTES - 1, true), (MAX_KEY_BYTES, false)] {
         assert_eq!(committing(&vec![b'z'; len]).1[0].1.use_async_commit, expected);
@@ -82,6 +85,7 @@ fn keys_above_the_limit_lead_to_two_phases() {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn a_refused_prewrite_aborts() {
     let (mut client, sent) = committing(b"z");
     client.answered(sent[1].0, refused(), 0);
@@ -89,6 +93,7 @@ fn a_refused_prewrite_aborts() {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn nothing_is_rolled_back_after_a_lost_answer() {
     for second_answer in [Answer::Nothing, refused()] {
         let (mut client, sent) = committing(b"z");
@@ -103,6 +108,7 @@ fn nothing_is_rolled_back_after_a_lost_answer() {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn a_conflict_aborts_even_after_a_lost_answer() {
     let (mut client, sent) = committing(b"z");
     client.answered(sent[0].0, Answer::Nothing, 0);

@@ -54,6 +54,7 @@ async fn serve(store: &Store, client: &mut Client, clock: &mut u64) -> (Option<O
 /// Many small keys need more space in the log than in the request. The log contains long keys
 /// several times, and each lock contains the primary key.
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn a_transaction_of_any_size_commits() {
     for (count, len, value) in
         [(60_000, 8, 0), (28_800, 16, 200), (1_200, 8_000, 300), (3, MAX_KEY_LEN, MAX_VALUE_LEN)]

@@ -77,7 +77,9 @@ async fn until_records(client: &Client, key: &'static str, kinds: &[Op]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[holes::skip_if_unwritten]
 async fn locks_in_all_regions_are_resolved_before_their_primary_is_collected() {
+    Part::Recovery.require().unwrap();
     let data = tempfile::tempdir().unwrap();
     let config = PlaygroundConfig {
         pd_addrs: vec![ANY_PORT.into()],
@@ -111,7 +113,9 @@ async fn locks_in_all_regions_are_resolved_before_their_primary_is_collected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[holes::skip_if_unwritten]
 async fn a_live_lock_holds_the_safe_point() {
+    Part::Recovery.require().unwrap();
     let (_server, client) = solo().await;
     let start = an_hour_ago(&client).await;
     // First the primary is missing. At the end, one lock has expired while its primary lives.
@@ -128,7 +132,9 @@ async fn a_live_lock_holds_the_safe_point() {
 
 /// Only the Go client sets `min_commit_ts`, and only the others need a record.
 #[tokio::test(flavor = "multi_thread")]
+#[holes::skip_if_unwritten]
 async fn a_pessimistic_lock_leaves_a_record_unless_it_is_the_go_clients() {
+    Part::Recovery.require().unwrap();
     let (server, client) = solo().await;
     let endpoint = Endpoint::from_shared(format!("http://{}", server.addr()));
     let mut store = TikvClient::new(endpoint.unwrap().connect_lazy());
@@ -151,7 +157,9 @@ async fn a_pessimistic_lock_leaves_a_record_unless_it_is_the_go_clients() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[holes::skip_if_unwritten]
 async fn one_search_serves_all_safe_points_below_the_oldest_lock() {
+    Part::Recovery.require().unwrap();
     let (_server, client) = solo().await;
     prewrite(&client, &["a".into()], an_hour_ago(&client).await, 1).await;
     let mut resolved_to = TimeStamp::ZERO;
@@ -164,7 +172,9 @@ async fn one_search_serves_all_safe_points_below_the_oldest_lock() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[holes::skip_if_unwritten]
 async fn an_open_transaction_holds_the_safe_point_until_it_ends() {
+    Part::Recovery.require().unwrap();
     let (_server, client) = solo().await;
     put(&client, "a", "garbage").await;
     put(&client, "a", "old").await;
@@ -180,7 +190,9 @@ async fn an_open_transaction_holds_the_safe_point_until_it_ends() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[holes::skip_if_unwritten]
 async fn the_collector_runs_by_itself_and_leaves_raw_data() {
+    Part::Recovery.require().unwrap();
     let (server, client) = solo().await;
     put(&client, "a", "old").await;
     put(&client, "a", "new").await;
@@ -200,7 +212,9 @@ async fn the_collector_runs_by_itself_and_leaves_raw_data() {
 }
 
 #[test]
+#[holes::skip_if_unwritten]
 fn flags_override_the_file_and_wrong_times_are_refused() {
+    Part::Recovery.require().unwrap();
     let mut file = GcTimes { interval: Some("5m".into()), life_time: Some("2h".into()) };
     let flags = GcFlags { gc_interval: time("30s").ok(), gc_life_time: None };
     let collector = Collector::new(&flags, &file).unwrap();
@@ -214,7 +228,9 @@ fn flags_override_the_file_and_wrong_times_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[holes::skip_if_unwritten]
 async fn the_file_of_a_single_server_shrinks_after_deletions() {
+    Part::Recovery.require().unwrap();
     let dir = tempfile::tempdir().unwrap();
     let (addr, pd_addr, data) = (ANY_PORT.into(), ANY_PORT.into(), Some(dir.path().into()));
     let server = Solo::start(&Config { addr, pd_addr, data, cache_bytes: 1 << 20 }).await.unwrap();
@@ -241,7 +257,9 @@ async fn the_file_of_a_single_server_shrinks_after_deletions() {
 }
 
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn a_command_for_one_key_resolves_locks_as_the_collector_does() {
+    Part::Recovery.require().unwrap();
     let (_server, client) = solo().await;
     let keys = ["a".to_owned(), "b".to_owned()];
     // The client died after the commit of its primary, so `b` has a value.

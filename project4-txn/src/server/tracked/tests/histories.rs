@@ -104,6 +104,7 @@ impl Twins {
 }
 
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn skipping_changes_no_answer() {
     for seed in 0..SEEDS {
         let (skipping, plain) =

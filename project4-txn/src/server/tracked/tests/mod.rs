@@ -160,6 +160,7 @@ impl TestStore {
 }
 
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn calls_do_not_slow_down_with_the_number_of_failed_transactions() {
     let store = TestStore::with_rollbacks(100_000).await;
     assert_eq!(newest_commit(&store.reader().await), 5);
@@ -189,6 +190,7 @@ async fn calls_do_not_slow_down_with_the_number_of_failed_transactions() {
 }
 
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn calls_do_not_slow_down_with_the_number_of_transactions_that_only_lock() {
     let store = TestStore::with_rollbacks(500).await;
     let lock = |ts: u64| record(ts, &Write::new(WriteKind::Lock, (ts - 1).into(), None));
@@ -212,6 +214,7 @@ async fn calls_do_not_slow_down_with_the_number_of_transactions_that_only_lock()
 }
 
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn a_commit_inside_a_run_is_visible() {
     let store = TestStore::with_rollbacks(100).await;
     let earlier = store.reader().await;
@@ -223,6 +226,7 @@ async fn a_commit_inside_a_run_is_visible() {
 }
 
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn a_commit_that_lands_late_is_visible() {
     for outcome_is_unknown in [false, true] {
         let store = TestStore::with_rollbacks(100).await;
@@ -235,6 +239,7 @@ async fn a_commit_that_lands_late_is_visible() {
 }
 
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn a_commit_of_another_leader_is_visible() {
     let store = TestStore::with_rollbacks(100).await;
     assert_eq!(newest_commit(&store.reader().await), 5);
@@ -244,6 +249,7 @@ async fn a_commit_of_another_leader_is_visible() {
 }
 
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn a_deleted_commit_stays_visible_to_earlier_readers() {
     let store = TestStore::with_rollbacks(100).await;
     write(&*store.tracked, commit(505)).await;
@@ -255,6 +261,7 @@ async fn a_deleted_commit_stays_visible_to_earlier_readers() {
 }
 
 #[tokio::test]
+#[holes::skip_if_unwritten]
 async fn a_region_is_read_only_when_the_safe_point_passes_a_record() {
     let store = TestStore::with_rollbacks(2).await;
     let mut sweeper = Sweeper::new(store.txn.clone(), store.tracked.tracker.clone());
