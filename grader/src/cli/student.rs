@@ -32,7 +32,8 @@ impl List {
             results: &Results::load(&app.workspace, &course)?,
             given_up: &solution::given_up(&app.workspace),
         };
-        say(&list::render(&course, &course.select(&self.stages)?, &known, app.paint()));
+        let render = if self.stages.is_empty() { list::overview } else { list::render };
+        say(&render(&course, &course.select(&self.stages)?, &known, app.paint()));
         say(&Solved::of(&app.workspace)?.summary(&course));
         Ok(ExitCode::SUCCESS)
     }

@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use crate::grading::report::fit::wrap;
 use crate::grading::report::paint::Paint;
 use crate::grading::report::{Report, StageReport, Standing};
+use crate::grading::results::Results;
 use crate::model::base::BASE;
 use crate::model::checkpoint::Solved;
 use crate::model::course::{Course, Stage};
@@ -135,9 +136,17 @@ impl<'a> Finishes<'a> {
     }
 
     /// Returns the lines that name the next task after a run in which all stages have passed.
-    pub(crate) fn next_task(&self, report: &Report) -> String {
+    pub(crate) fn next_task(&self, report: &Report, results: &Results) -> String {
         if !report.passed() || report.partial {
             return String::new();
+        }
+        let is_graded = |stage: &&Stage| report.stages.iter().any(|found| found.id == stage.id);
+        let mut others = self.course.stages.iter().filter(|s| s.is_required() && !is_graded(s));
+        if let Some(Stage { id, title, .. }) = others.find(|s| results.has_failed(s, self.holes)) {
+            let typed = id.to_lowercase();
+            return format!(
+                "Next: stage {id}, {title}, failed in its last run. Run cargo grade {typed}.\n"
+            );
         }
         let ending = self.ending();
         let mut text = match ending {

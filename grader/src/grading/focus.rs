@@ -26,6 +26,7 @@ use crate::grading::report::explain::Context;
 use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;
 use crate::grading::report::{Report, StageReport, Standing, TestReport, table};
+use crate::grading::results::Results;
 use crate::grading::run::Runner;
 use crate::grading::stage::StageRun;
 use crate::grading::verdict::Status;
@@ -239,7 +240,8 @@ impl Focused {
         course: &Course,
         holes: &Holes,
     ) -> Result<String> {
-        Ok(Finishes::load(workspace, course, holes)?.next_task(&self.graded.report))
+        let results = Results::load(workspace, course)?;
+        Ok(Finishes::load(workspace, course, holes)?.next_task(&self.graded.report, &results))
     }
 
     /// Explains the failure with this number, counted from 0. Empty if all tests passed.

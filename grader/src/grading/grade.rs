@@ -375,7 +375,7 @@ fn select_tests<'a>(stages: &[&'a Stage], options: &Options) -> Result<Selected<
     if some.is_empty() {
         let names = stages.iter().flat_map(|s| s.tests.iter().map(|t| t.name.as_str()));
         anyhow::bail!(
-            "no test of these stages contains `{part}` in its name{}\n`cargo grade list` shows all tests.",
+            "no test of these stages contains `{part}` in its name{}\n`cargo grade list STAGE` shows the tests of a stage.",
             did_you_mean(part, names)
         );
     }

@@ -220,6 +220,13 @@ impl Results {
         self.tests.get(test).is_some_and(|found| !found.green)
     }
 
+    /// Returns true if the last run has found a mistake in this stage. An unwritten hole is none.
+    pub(crate) fn has_failed(&self, stage: &Stage, holes: &Holes) -> bool {
+        let written = stage.tests.iter().filter(|test| holes.state(&test.after) == State::Written);
+        let mut known = written.filter_map(|test| self.tests.get(&test.name));
+        known.any(|found| !found.green && found.reached.is_none())
+    }
+
     /// Returns the progress of a hole.
     pub(crate) fn of(&self, stage: &Stage, hole: &Hole) -> Progress {
         if self.broken.get(&stage.package) == Some(&self.now) {

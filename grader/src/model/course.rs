@@ -228,7 +228,7 @@ impl Course {
         match near[..] {
             [only] => Ok(only),
             [] => bail!(
-                "there is no test `{name}`{}\n`cargo grade list` shows all tests.",
+                "there is no test `{name}`{}\n`cargo grade list STAGE` shows the tests of a stage.",
                 did_you_mean(name, all().map(|(_, t)| t.name.as_str()))
             ),
             [..] => bail!(

@@ -21,7 +21,31 @@ pub struct Known<'a> {
     pub given_up: &'a BTreeSet<String>,
 }
 
-/// Renders the stages with their holes and tests.
+/// Renders all stages, with one line for each hole.
+pub(crate) fn overview(
+    course: &Course,
+    stages: &[&Stage],
+    known: &Known<'_>,
+    paint: Paint,
+) -> String {
+    let suspect = suspect(course, known);
+    let mut text = String::new();
+    for stage in stages {
+        text += &stage_heading(stage, paint);
+        for hole in &stage.holes {
+            let head = hole_heading(stage, hole, suspect, known, paint);
+            text += &side_by_side(&head, &format!("(about {} minutes)", hole.minutes), paint);
+            text.push('\n');
+        }
+        text.push('\n');
+    }
+    text + &paint.dim(format!(
+        "For a stage's steps, files and tests, run `cargo grade list STAGE`. Course {}.\n",
+        course.version
+    ))
+}
+
+/// Renders these stages with their steps, holes and tests.
 pub(crate) fn render(
     course: &Course,
     stages: &[&Stage],
@@ -29,22 +53,10 @@ pub(crate) fn render(
     paint: Paint,
 ) -> String {
     let holes = known.holes;
-    let failure = known.results.current_failure(course, holes);
-    let suspect =
-        failure.and_then(|test| known.results.suspects(course, holes, test).first().copied());
+    let suspect = suspect(course, known);
     let mut text = String::new();
     for stage in stages {
-        let minutes: u32 = stage.holes.iter().map(|h| h.minutes).sum();
-        let head = format!("stage {}  {}", stage.id, stage.title);
-        text += &format!(
-            "{}\n  {}, {} (about {}), {}; docs/src/{}\n",
-            paint.strong(head),
-            stage.worth(),
-            count(stage.holes.len(), "hole"),
-            duration(minutes),
-            count(stage.tests.len(), "test"),
-            stage.chapter
-        );
+        text += &stage_heading(stage, paint);
         let mut step = None;
         for hole in &stage.holes {
             if holes.step(&hole.id) != step {
@@ -52,12 +64,8 @@ pub(crate) fn render(
                 text += &step_heading(stage, step, holes, paint);
             }
             let indent = if step.is_some() { "  " } else { "" };
-            let mut state = state(stage, hole, known, paint);
-            if suspect.is_some_and(|suspect| suspect.id == hole.id) {
-                state += &paint.bad(", has the first failure");
-            }
             let place = holes.spot(&hole.id).map_or_else(|| hole.file.clone(), ToString::to_string);
-            let head = format!("{indent}  hole {}  {state}", hole.id);
+            let head = format!("{indent}{}", hole_heading(stage, hole, suspect, known, paint));
             let details = format!("(about {} minutes)  {}", hole.minutes, paint.dim(place));
             text += &format!("\n{}\n", side_by_side(&head, &details, paint));
             let written = known.holes.state(&hole.id) == State::Written;
@@ -79,6 +87,38 @@ pub(crate) fn render(
         course.version
     ));
     text
+}
+
+/// Returns the hole that is likely to have the mistake of the current failure.
+fn suspect<'a>(course: &'a Course, known: &Known<'_>) -> Option<&'a Hole> {
+    let test = known.results.current_failure(course, known.holes)?;
+    known.results.suspects(course, known.holes, test).first().copied()
+}
+
+fn stage_heading(stage: &Stage, paint: Paint) -> String {
+    format!(
+        "{}\n  {}, {} (about {}), {}; docs/src/{}\n",
+        paint.strong(format!("stage {}  {}", stage.id, stage.title)),
+        stage.worth(),
+        count(stage.holes.len(), "hole"),
+        duration(stage.holes.iter().map(|hole| hole.minutes).sum()),
+        count(stage.tests.len(), "test"),
+        stage.chapter
+    )
+}
+
+fn hole_heading(
+    stage: &Stage,
+    hole: &Hole,
+    suspect: Option<&Hole>,
+    known: &Known<'_>,
+    paint: Paint,
+) -> String {
+    let mut state = state(stage, hole, known, paint);
+    if suspect.is_some_and(|suspect| suspect.id == hole.id) {
+        state += &paint.bad(", has the first failure");
+    }
+    format!("  hole {}  {state}", hole.id)
 }
 
 /// The lines above the holes of a step. Its time counts only the holes of this stage.

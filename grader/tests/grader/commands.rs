@@ -5,7 +5,8 @@ use crate::support::{Course, ran, scratch};
 #[test]
 fn the_list_shows_holes_and_the_tests_that_wait_for_them() {
     let course = Course::toy_starter("list");
-    insta::assert_snapshot!(course.grade(&["list"]).ends(0).out);
+    insta::assert_snapshot!(course.grade(&["list", "1", "2"]).ends(0).out);
+    course.grade(&["list"]).ends(0).says("hole 2.scan").omits("stage2::").says("list STAGE");
 }
 
 #[test]
@@ -35,7 +36,7 @@ fn typos_get_the_nearest_name_and_the_next_step() {
     let course = Course::toy("slips");
     course.grade(&["lsit"]).ends(2).complains("there is no stage `lsit`; did you mean `list`?");
     course.grade(&["3"]).ends(2).complains("Stages are: 1, 2.");
-    course.grade(&["explain", "xyzzy"]).ends(2).complains("`cargo grade list` shows all tests");
+    course.grade(&["explain", "xyzzy"]).ends(2).complains("`cargo grade list STAGE`");
     course.grade(&["replay", "get"]).ends(2).complains("matches 2 tests");
     course
         .grade(&["--test", "xyzzy"])

@@ -101,6 +101,20 @@ fn the_last_stage_leads_to_the_last_chapter() {
 }
 
 #[test]
+fn the_next_task_is_a_stage_that_has_failed() {
+    let course = Course::toy_starter("next-failed");
+    write_stage_1(&course);
+    write_stage_2(&course);
+    let forgets = "if key == key { return None; }";
+    course.inject(LIB, "Store::get", forgets);
+    course.grade(&["1"]).ends(1);
+    course.grade(&["2"]).ends(0).says("Next: stage 1, ").says("failed in its last run");
+    course.replace(LIB, forgets, "");
+    course.grade(&["1"]).ends(0);
+    course.grade(&["2"]).ends(0).omits("failed in its last run").says("Next: the last chapter");
+}
+
+#[test]
 fn the_course_is_done_only_when_no_required_stage_is_open() {
     let course = Course::toy_starter("done-out-of-order");
     write_stage_1(&course);

@@ -51,7 +51,7 @@ fn a_failure_links_to_its_rule_and_its_step_once_each() {
 #[test]
 fn the_list_groups_holes_by_steps() {
     let course = with_steps(Course::toy_starter("steps-list"));
-    insta::assert_snapshot!(course.grade(&["list"]).ends(0).out);
+    insta::assert_snapshot!(course.grade(&["list", "1", "2"]).ends(0).out);
 }
 
 #[test]

@@ -26,7 +26,7 @@ fn the_list_shows_the_progress_of_each_hole() {
     course.grade(&["1", "--test", "absent"]).ends(0);
     course.grade(&["1"]).ends(1);
     course
-        .grade(&["list"])
+        .grade(&["list", "1", "2"])
         .ends(0)
         .says("1.get  written, 1 of 2 rules green, has the first failure  (about")
         .says("wins red stage 2");
