@@ -222,7 +222,7 @@ impl<N: MembershipNode> MultiStore<N> {
         let promised: HardState = promised.hard_state.unwrap_or_default();
         let storage = peer_storage::create_from_split(self.log.clone(), region.clone(), promised);
         self.log_first_state(region.id, *storage.raft_state());
-        // The old peer has synced its own vote. This sync only saves a restart the repair.
+        // The store syncs a copied vote by itself. This sync only saves a restart the repair.
         self.sync_requested_log();
         // This removes whichever peer the region has, and its entry in the map. So it must come
         // before the new peer starts.

@@ -215,10 +215,11 @@ impl<N: MembershipNode> MultiStore<N> {
         for (region, life, upto) in mem::take(&mut self.writes.syncing) {
             self.durable(region, life, upto);
         }
-        let (after, born) = (mem::take(&mut self.after_data), mem::take(&mut self.born));
-        if !after.is_empty() {
+        let born = mem::take(&mut self.born);
+        if !self.after_data.is_empty() {
             self.hold_copied_votes(&born);
         }
+        let after = mem::take(&mut self.after_data);
         self.write_log(after, born);
         if cleared {
             // Remove a destroyed peer's data after its log. While the data exists, a restart knows
@@ -230,15 +231,16 @@ impl<N: MembershipNode> MultiStore<N> {
         Ok(())
     }
 
-    /// Keeps these new peers silent until their first state is written, if it has the term of an
-    /// uninitialized peer. That peer's own write may still be under way, and a vote that left
-    /// before it could be given again after a crash.
+    /// Keeps these new peers silent until their first state is synced, if it has the term of an
+    /// uninitialized peer. That peer's own write may be under way, or may never have begun. A vote
+    /// that left before the sync could be given again after a crash.
     fn hold_copied_votes(&mut self, born: &[ReadyId]) {
         for (region, life, _) in born {
             let here = self.replicas.get_mut(region).filter(|replica| replica.life == *life);
             let Some(replica) = here else { continue };
             let first = replica.peer.node().storage().raft_state().hard_state.unwrap_or_default();
             replica.awaits_first_state = (first.term, first.vote) != (INIT_TERM, NOBODY);
+            self.after_data.sync |= replica.awaits_first_state;
         }
     }
 
@@ -286,3 +288,6 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

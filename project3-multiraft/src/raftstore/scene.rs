@@ -34,7 +34,7 @@ pub(super) fn region(id: u64, start: &str, end: &str, version: u64) -> Region {
 }
 
 impl Scene {
-    fn new(open: impl FnOnce(&Engine, Arc<dyn LogStore>) -> raftkv::Result<Store>) -> Self {
+    pub fn new(open: impl FnOnce(&Engine, Arc<dyn LogStore>) -> raftkv::Result<Store>) -> Self {
         let memory = || Engine::in_memory(&Options::default()).unwrap();
         let kv = memory();
         let log: Arc<dyn LogStore> = Arc::new(RedbLog::new(memory()));
@@ -69,7 +69,7 @@ impl Scene {
         }
     }
 
-    fn carry_out(&mut self, effect: Effect) {
+    pub fn carry_out(&mut self, effect: Effect) {
         match effect {
             Effect::WriteLog(write) => {
                 self.log.commit(&write.batch).unwrap();

@@ -99,18 +99,34 @@ fn a_peer_continues_with_the_region_of_its_snapshot(run: &mut Run<'_, Cluster>) 
     Ok(())
 }
 
-// graded: 3B after 3B.destroy, chapter-3b.md#removal, since 0.1.16
-/// A peer is destroyed when it applies its removal, and when it is told of it.
+// graded: 3B after 3B.destroy, chapter-3b.md#removal, since 0.1.28
+/// A peer is destroyed, durably, when it applies its removal and when it is told of it.
 ///
-/// Hint: `on_members` and `destroy_if_told` both call `destroy`.
+/// Hint: `on_members` and `destroy_if_told` both call `destroy`. A commit of the data is synced
+/// only if someone asks for that.
 fn a_removed_peer_is_destroyed(run: &mut Run<'_, Cluster>) -> Outcome {
     let what = "a removed peer is not destroyed";
     let mut bench = Bench::new(run, parent())?;
     bench.apply(&[change(3, RemoveNode, ME)])?;
     bench.expect_peer(PARENT, None, what, "peer 12 applied its own removal")?;
     let mut bench = Bench::new(run, parent())?;
+    bench.settle()?;
+    // Whatever follows the clearing of the log comes too late.
+    bench.stalled = Some(Lane::LogWrite);
+    let syncs = bench.syncs();
     bench.deliver(&tombstone(&at_conf_ver(parent(), 4), ME))?;
-    bench.expect_peer(PARENT, None, what, "peer 12 got a tombstone message with a newer conf_ver")
+    bench.expect_peer(
+        PARENT,
+        None,
+        what,
+        "peer 12 got a tombstone message with a newer conf_ver",
+    )?;
+    ensure(
+        bench.syncs() > syncs,
+        "the commit with a destroyed peer's tombstone is not synced",
+        "peer 12 of r7 got a tombstone message, and must stay dead after a power cut",
+        "kv.redb had no sync after that message, and before the log is cleared",
+    )
 }
 
 // graded: 3B after 3B.destroy, chapter-3b.md#removal, since 0.1.16
@@ -130,12 +146,13 @@ fn a_destroyed_peer_leaves_nothing_behind(run: &mut Run<'_, Cluster>) -> Outcome
     ensure(bench.finish_stalled_job()?, what, fact, "no job follows")
 }
 
-// graded: 3B after 3B.split_check, chapter-3b.md#a-split-is-refused, since 0.1.16
-/// A split at a key that is not strictly inside the region is refused with `KeyNotInRegion`.
+// graded: 3B after 3B.split_check, chapter-3b.md#a-split-is-refused, since 0.1.28
+/// A split gets `KeyNotInRegion` if its key is not strictly inside the region, and only then.
 ///
 /// The client's map is outdated, and this error makes it ask for a new one.
 ///
-/// Hint: may the region's own start key be a split key? May its end key?
+/// Hint: may the region's own start key be a split key? May its end key? What does an empty end
+/// key mean?
 fn a_split_outside_the_region_has_its_error(run: &mut Run<'_, Cluster>) -> Outcome {
     let (start_key, end_key) = (boundary(b"c").into(), boundary(b"p").into());
     let mut bench = Bench::new(run, Region { start_key, end_key, ..parent_of(&[ME]) })?;
@@ -150,7 +167,18 @@ fn a_split_outside_the_region_has_its_error(run: &mut Run<'_, Cluster>) -> Outco
             format!("the answer was {said}"),
         )?;
     }
-    Ok(())
+    // The followers are silent, so a split that the leader accepts gets no answer.
+    let mut bench = Bench::new(run, parent())?;
+    bench.lead()?;
+    bench.followers = Followers::Silent;
+    let (id, request) = bench.request(&split());
+    bench.together(vec![request])?;
+    ensure(
+        !bench.is_answered(id),
+        "a valid split is refused",
+        "r7 has all keys, because its end key is empty, and was asked to split at \"k\"",
+        format!("the answer was {}", bench.outcome(id)),
+    )
 }
 
 // graded: 3B after 3B.split_apply, chapter-3b.md#a-split-is-refused, since 0.1.16

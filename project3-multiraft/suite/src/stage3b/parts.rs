@@ -5,7 +5,7 @@ use proto::eraftpb::MessageType::{MsgRequestVote, MsgRequestVoteResponse};
 use proto::metapb::Region;
 use proto::pdpb::{AskBatchSplitResponse, ReportBatchSplitRequest, SplitId};
 use proto::raft_cmdpb::RaftCmdRequest;
-use sim::cluster::protocol::{Channel, Cluster, Event, Lane};
+use sim::cluster::protocol::{Channel, Cluster, Event, Lane, RegionView};
 use sim::failure::Outcome;
 use sim::harness::Run;
 
@@ -40,12 +40,20 @@ pub(super) fn split_in_three(right_derive: bool) -> RaftCmdRequest {
 fn a_split_leaves_two_regions(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = Bench::new(run, parent())?;
     bench.apply(&[split()])?;
-    let (what, fact) = ("a part of a split is missing or has the wrong range", "r7 was split at k");
+    let (what, fact) =
+        ("a part of a split is missing or has the wrong range", "the log splits r7 at k");
+    let is_unchanged = |view: &RegionView| view.epoch == (3, 9);
+    ensure(
+        bench.view(CHILD).is_some() || !bench.view(PARENT).is_some_and(is_unchanged),
+        "a committed split has had no effect, as if `check_split` had refused it",
+        fact,
+        bench.shown(PARENT),
+    )?;
     bench.expect_range(CHILD, [b"", b"k"], what, fact)?;
     bench.expect_range(PARENT, [b"k", b""], what, fact)?;
     bench.power_cut()?;
     let what = "after a restart, a part of a split is missing or has the wrong range";
-    let fact = "r7 was split at k, and then the store restarted";
+    let fact = "the log splits r7 at k, and then the store restarted";
     bench.expect_range(CHILD, [b"", b"k"], what, fact)?;
     bench.expect_range(PARENT, [b"k", b""], what, fact)
 }
@@ -60,7 +68,7 @@ fn a_restart_finishes_a_split(run: &mut Run<'_, Cluster>) -> Outcome {
     bench.apply(&[split()])?;
     bench.stalled = Some(Lane::LogWrite);
     bench.settle()?;
-    let fact = "r7 was split at k, and the power failed before r8 had a raft state";
+    let fact = "the log splits r7 at k, and the power failed before r8 had a raft state";
     bench.power_cut()?;
     bench.expect_range(CHILD, [b"", b"k"], "a restart does not finish a split", fact)
 }
@@ -104,7 +112,7 @@ fn a_split_changes_only_the_version(run: &mut Run<'_, Cluster>) -> Outcome {
         ensure(
             epoch == Some((3, 11)),
             "a part of a split is missing or has the wrong epoch",
-            "r7 had conf_ver 3 and version 9, and was split at two keys: all parts have 3 and 11",
+            "r7 had conf_ver 3 and version 9, and the log splits it at two keys: all parts have 3 and 11",
             format!("r{region} has {seen}"),
         )?;
     }
@@ -120,7 +128,7 @@ fn a_split_changes_only_the_version(run: &mut Run<'_, Cluster>) -> Outcome {
 fn without_right_derive_the_first_part_keeps_the_id(run: &mut Run<'_, Cluster>) -> Outcome {
     let mut bench = Bench::new(run, parent())?;
     bench.apply(&[split_in_three(false)])?;
-    expect_three_parts(&bench, [PARENT, 8, 9], "r7 was split at g and p without right_derive")
+    expect_three_parts(&bench, [PARENT, 8, 9], "the log splits r7 at g and p without right_derive")
 }
 
 /// Checks the ids of the parts of [`split_in_three`], from left to right.
@@ -140,7 +148,7 @@ fn each_split_starts_from_the_one_before(run: &mut Run<'_, Cluster>) -> Outcome 
     let rest = header(&Region { region_epoch: Some(epoch(3, 10)), ..parent() });
     bench.apply(&[split(), split_command(rest, &[(boundary(b"p"), 9, vec![31, 32, 33])])])?;
     let what = "a part of the second split is missing or wrong";
-    bench.expect_range(9, [b"k", b"p"], what, "r7 was split at k and then at p, in one round")
+    bench.expect_range(9, [b"k", b"p"], what, "the log splits r7 at k and then at p, in one round")
 }
 
 // graded: 3B after 3B.split_ready, chapter-3b.md#after-a-split, since 0.1.4
@@ -196,7 +204,7 @@ fn a_split_replaces_an_uninitialized_peer(run: &mut Run<'_, Cluster>) -> Outcome
     let mut bench = Bench::new(run, parent())?;
     bench.deliver(&vote_request(&child(), voter(21, 1), voter(22, 2)))?;
     bench.apply(&[split()])?;
-    let fact = "a vote request created a peer of r8 without data; then r7 was split at k";
+    let fact = "a vote request created a peer of r8 without data; then the log splits r7 at k";
     bench.expect_range(CHILD, [b"", b"k"], "a split leaves its new region without data", fact)
 }
 

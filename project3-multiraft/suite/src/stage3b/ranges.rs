@@ -54,7 +54,8 @@ fn a_new_peer_claims_only_its_own_range(run: &mut Run<'_, Cluster>) -> Outcome {
 ///
 /// The store has missed a split. Nothing else would ever remove that data.
 ///
-/// Hint: `installed` knows the region before and after. See `sweep_around`.
+/// Hint: `installed` knows the region before and after. See `sweep_around`, which does
+/// nothing until the map has the new range.
 fn a_range_that_a_snapshot_takes_away_is_cleared(run: &mut Run<'_, Cluster>) -> Outcome {
     let snapshot = SentSnapshot::of(run, &right_half(parent_with_learner()), b"x")?;
     expect_cleared(run, snapshot, "r7 had all keys, and got a snapshot in which it starts at k")

@@ -23,7 +23,7 @@ fn a_restart_finds_every_part_of_a_split(run: &mut Run<'_, Cluster>) -> Outcome 
     let mut bench = Bench::new(run, parent())?;
     bench.apply(&[split_in_three(true)])?;
     bench.power_cut()?;
-    let fact = "r7 was split at g and p with right_derive, and then the store restarted";
+    let fact = "the log splits r7 at g and p with right_derive, and then the store restarted";
     expect_three_parts(&bench, [8, 9, PARENT], fact)
 }
 
@@ -36,7 +36,7 @@ fn later_entries_go_to_the_first_part_if_it_keeps_the_id(run: &mut Run<'_, Clust
     let rest = header(&Region { region_epoch: Some(epoch(3, 11)), ..parent() });
     let second = split_command(rest, &[(boundary(b"c"), 10, vec![41, 42, 43])]);
     bench.apply(&[split_in_three(false), second])?;
-    let fact = "r7 was split at g and p without right_derive, and then at c, in one round";
+    let fact = "the log splits r7 at g and p without right_derive, and then at c, in one round";
     bench.expect_range(10, [b"", b"c"], "a part of the second split is missing or wrong", fact)
 }
 
