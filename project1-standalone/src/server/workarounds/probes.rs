@@ -46,11 +46,10 @@ pub struct Probes(Arc<Mutex<BTreeMap<String, Target>>>);
 struct Target {
     /// The last successful resolution.
     sockets: Vec<SocketAddr>,
-    has_accepted: bool,
+    /// True after a success, until the store is heard after a failure and a later probe fails again.
+    probes_work: bool,
     /// The first failure since the last success.
     failing_since: Option<Instant>,
-    /// True if the store was heard after that failure, and a later probe has failed again.
-    fails_while_heard: bool,
     heard_at: Option<Instant>,
     resolved_at: Option<Instant>,
     is_resolving: bool,
@@ -60,17 +59,17 @@ struct Target {
 impl Target {
     fn is_alive_without_probe(&self) -> bool {
         let is_heard = self.heard_at.is_some_and(|at| at.elapsed() <= SILENCE_TIMEOUT);
-        is_heard && (!self.has_accepted || self.fails_while_heard)
+        is_heard && !self.probes_work
     }
 
     /// Notes the result of a probe. `heard_at` is the last sign of life before that probe.
     fn note(&mut self, is_accepted: bool, heard_at: Option<Instant>) {
         if is_accepted {
-            (self.has_accepted, self.failing_since, self.fails_while_heard) = (true, None, false);
+            (self.probes_work, self.failing_since) = (true, None);
             return;
         }
         let since = *self.failing_since.get_or_insert_with(Instant::now);
-        self.fails_while_heard |= heard_at >= Some(since + LATE_SIGN_DELAY);
+        self.probes_work &= heard_at < Some(since + LATE_SIGN_DELAY);
     }
 
     /// Returns true if the caller must now resolve the name.
@@ -219,7 +218,7 @@ mod tests {
         drop(listener);
         assert!(!probes.is_alive(&address).await);
         probes.with(&address, |it| {
-            it.failing_since = it.failing_since.map(|at| at - LATE_SIGN_DELAY)
+            it.failing_since = it.failing_since.map(|at| at - LATE_SIGN_DELAY);
         });
         probes.hear_and_settle(&address).await;
         assert!(probes.is_alive(&address).await);
