@@ -14,10 +14,10 @@ fn the_texts_of_the_real_course_fit() {
         let Some(screen) = screen(&course, arguments) else { return };
         assert_fits(&screen);
     }
-    for argument in ["--help", "list"] {
-        let Some(screen) = screen(&course, &[argument]) else { return };
+    for arguments in [&["--help"][..], &["list", "3b"]] {
+        let Some(screen) = screen(&course, arguments) else { return };
         assert_fits(&screen);
-        let piped = course.grade(&[argument]).out;
+        let piped = course.grade(arguments).out;
         assert!(piped.lines().any(|line| line.len() > 100), "a pipe keeps its width");
         assert!(screen.split_whitespace().eq(piped.split_whitespace()), "{screen}");
     }
