@@ -27,17 +27,21 @@ func canceledDeletion(s *stage) error {
 		return err
 	}
 
+	region, err := s.regionOf(ahead)
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
 	deletion := inBackground(func() error {
 		_, err := s.client.DeleteRange(ctx, s.key("d"), s.key("e"), 1)
 		return err
 	})
-	if err := s.awaitDeleted(first); err != nil {
-		return err
-	}
+	err = s.awaitDeleted(first, region)
 	cancel()
-	<-deletion
+	if answer := <-deletion; err != nil {
+		return fmt.Errorf("%w; the deletion's answer: %v", err, answer)
+	}
 	if _, err := s.put(values{last: "later"}); err != nil {
 		return err
 	}
@@ -46,10 +50,20 @@ func canceledDeletion(s *stage) error {
 	} else if !exists {
 		return fmt.Errorf("%w: the deletion had ended before the commit", errTooSlow)
 	}
-	if err := s.awaitDeleted(ahead); err != nil {
+	if err := s.awaitDeleted(ahead, region); err != nil {
 		return err
 	}
 	return s.expect("after the deletion", values{last: "later"})
+}
+
+// regionOf names the region of a key, with its version and its leader.
+func (s *stage) regionOf(name string) (string, error) {
+	found, err := s.client.GetPDClient().GetRegion(s.ctx, s.key(name))
+	if err != nil || found == nil {
+		return "", err
+	}
+	return fmt.Sprintf("region %d, version %d, on store %d", found.Meta.GetId(),
+		found.Meta.GetRegionEpoch().GetVersion(), found.Leader.GetStoreId()), nil
 }
 
 func (s *stage) exists(name string) (bool, error) {
@@ -61,14 +75,19 @@ func (s *stage) exists(name string) (bool, error) {
 	return len(found) > 0, err
 }
 
-// awaitDeleted waits until a key has no value, or until the attempt is over.
-func (s *stage) awaitDeleted(name string) error {
-	for {
+// awaitDeleted waits until a key has no value. Nobody repeats a canceled call, so the scene must
+// start again if the region splits or gets another leader.
+func (s *stage) awaitDeleted(name, region string) error {
+	for began := time.Now(); time.Since(began) < patience; {
 		if exists, err := s.exists(name); err != nil || !exists {
 			return err
+		}
+		if now, err := s.regionOf(name); err == nil && now != region {
+			return fmt.Errorf("%w: %s has become %s", errTooSlow, region, now)
 		}
 		if err := s.sleep(time.Millisecond); err != nil {
 			return err
 		}
 	}
+	return fmt.Errorf("the key %.5s is not deleted after %v", name, patience)
 }
