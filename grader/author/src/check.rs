@@ -113,10 +113,7 @@ pub(crate) fn check_programs(
             let of_package = stages.iter().filter(|s| s.package == package).flat_map(|s| &s.tests);
             let alone = Programs { judge: None, ..programs.clone() };
             let of_package = Vec::from_iter(of_package);
-            // What happens in a seed depends on the Raft, and the public seeds are chosen for the course's.
-            if !track::is_on(workspace) {
-                complaints.extend(storms::check(course, &of_package, &alone, progress)?);
-            }
+            complaints.extend(storms::check(course, &of_package, &alone, progress)?);
             complaints.extend(traces::check(workspace, course, &of_package, &alone, progress)?);
         }
         let mut known = BTreeSet::new();

@@ -184,7 +184,7 @@ fn a_power_cut_at_any_point_of_a_snapshot_loses_nothing(run: &mut Run<'_, Cluste
         .sweep(run, 6)
 }
 
-// graded: 2CB after 2CB.snap_install, seeds 3, chapter-2c.md#on-the-way
+// graded: 2CB after 2CB.snap_install, seeds 5, since 0.1.28, chapter-2c.md#on-the-way
 /// Stores stay correct under all faults together, while logs are truncated all the time.
 fn everything_at_once_with_snapshots(run: &mut Run<'_, Cluster>) -> Outcome {
     let at_once = run.seed.is_multiple_of(2);
