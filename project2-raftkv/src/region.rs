@@ -202,7 +202,7 @@ fn clear_some(kv: &Engine, region: &Region, piece: u64) -> crate::Result<bool> {
     let (mut batch, mut left) = (WriteBatch::new(), piece);
     for cf in DATA_CFS {
         for span in data_spans(region) {
-            let mut cursor = view.cursor(cf, span, Direction::Forward)?;
+            let mut cursor = view.key_cursor(cf, span)?;
             while left > 0 && cursor.advance()? {
                 batch.delete(cf, cursor.key().to_vec());
                 left -= 1;

@@ -2,7 +2,9 @@
 
 use redb::WriteTransaction;
 
-use super::{CfName, definition, open};
+use super::long_values::LongWrites;
+use super::table::{self, Change};
+use super::{CF_DEFAULT, CfName, definition, open};
 use crate::keys::KeyRange;
 use crate::{Error, Result};
 
@@ -27,6 +29,14 @@ impl Op {
         match self {
             Op::Put { key, .. } | Op::Delete { key } => Some(key),
             Op::DeleteRange { .. } => None,
+        }
+    }
+
+    fn as_change(&self) -> Change<'_> {
+        match self {
+            Op::Put { key, value } => Change::Put { key, value },
+            Op::Delete { key } => Change::Delete { key },
+            Op::DeleteRange { range } => Change::DeleteRange { range },
         }
     }
 }
@@ -93,39 +103,33 @@ impl WriteBatch {
         })
     }
 
-    pub(super) fn apply(&self, transaction: &WriteTransaction, cfs: &[CfName]) -> Result<()> {
+    /// Writes the batch. With `min_long_bytes`, such values go to the table of long values.
+    pub(super) fn apply(
+        &self,
+        transaction: &WriteTransaction,
+        cfs: &[CfName],
+        min_long_bytes: Option<usize>,
+    ) -> Result<()> {
         let failed = |e: redb::Error| open::storage_error("apply a batch", e);
         // Check all names before any change, so that an unknown one does not leave half a batch.
         if let Some((cf, _)) = self.ops.iter().find(|(cf, _)| !cfs.contains(cf)) {
             return Err(Error::UnknownCf((*cf).to_owned()));
         }
+        let mut long = min_long_bytes.map(|min| LongWrites::new(transaction, min));
         // redb cannot open a table twice at the same time, and each opening costs a look-up. So
         // open each table once and filter the operations. Their order matters only within a column
         // family.
         for &cf in cfs {
-            let mut ops = self.ops.iter().filter(|(of, _)| *of == cf).peekable();
-            if ops.peek().is_none() {
+            let ops = self.ops.iter().filter(|(of, _)| *of == cf);
+            let changes: Vec<Change> = ops.map(|(_, op)| op.as_change()).collect();
+            if changes.is_empty() {
                 continue;
             }
             let mut table = transaction.open_table(definition(cf)).map_err(|e| failed(e.into()))?;
-            for (_, op) in ops {
-                match op {
-                    Op::Put { key, value } => {
-                        table.insert(&key[..], &value[..]).map_err(|e| failed(e.into()))?;
-                    }
-                    Op::Delete { key } => {
-                        table.remove(&key[..]).map_err(|e| failed(e.into()))?;
-                    }
-                    Op::DeleteRange { range } if range.is_empty() => {}
-                    Op::DeleteRange { range } => {
-                        table
-                            .retain_in(&range.start[..]..&range.end[..], |_, _| false)
-                            .map_err(|e| failed(e.into()))?;
-                    }
-                }
-            }
+            let long = long.as_mut().filter(|_| cf == CF_DEFAULT);
+            table::write(&mut table, &changes, long).map_err(failed)?;
         }
-        Ok(())
+        long.map_or(Ok(()), LongWrites::finish).map_err(failed)
     }
 }
 

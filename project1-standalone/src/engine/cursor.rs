@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use super::{Table, open};
+use super::long_values::Reference;
+use super::{Guard, Table, open};
 use crate::Result;
 use crate::keys::KeyRange;
 
@@ -19,7 +20,6 @@ pub enum Direction {
     Reverse,
 }
 
-type Guard = redb::OwnedAccessGuard<&'static [u8]>;
 type Inner = redb::OwnedRange<&'static [u8], &'static [u8]>;
 
 /// A position in a range of a [`Snapshot`](super::Snapshot). A new cursor stands before the first
@@ -33,6 +33,8 @@ pub struct Cursor {
     direction: Direction,
     inner: Option<Inner>,
     current_pair: Option<(Guard, Guard)>,
+    /// The table of long values, if `table` has references to it.
+    long_values: Option<Arc<Table>>,
     /// Keeps the file open while the engine replaces it.
     _reader_token: Arc<()>,
 }
@@ -40,12 +42,21 @@ pub struct Cursor {
 impl Cursor {
     pub(super) fn new(
         table: Arc<Table>,
+        long_values: Option<Arc<Table>>,
         range: KeyRange,
         direction: Direction,
         reader: Arc<()>,
     ) -> Result<Self> {
         let inner = open_range(&table, &range.start, &range.end, false)?;
-        Ok(Cursor { table, range, direction, inner, current_pair: None, _reader_token: reader })
+        Ok(Cursor {
+            table,
+            range,
+            direction,
+            inner,
+            current_pair: None,
+            long_values,
+            _reader_token: reader,
+        })
     }
 
     /// Moves to the next pair in the cursor's direction. Returns false at the end of the range.
@@ -54,6 +65,26 @@ impl Cursor {
     /// [`Error::Io`](crate::Error::Io) or [`Error::Corrupt`](crate::Error::Corrupt).
     #[inline] // also for `key` and `value`: without it, these calls take a tenth of a long scan's time
     pub fn advance(&mut self) -> Result<bool> {
+        self.step()?;
+        if let Some((reference, values)) = self.reference() {
+            let loaded = reference.load(values);
+            // After an error, the reference must not pass for the value.
+            let (key, _) = self.current_pair.take().expect(NOT_ON_A_PAIR);
+            self.current_pair = Some((key, loaded?));
+        }
+        Ok(self.current_pair.is_some())
+    }
+
+    /// Returns the reference that stands for the value at the cursor's position, and its table.
+    #[inline]
+    fn reference(&self) -> Option<(Reference, &Table)> {
+        let values = self.long_values.as_deref()?;
+        Some((Reference::parse(self.current_pair.as_ref()?.1.value())?, values))
+    }
+
+    /// Moves to the next pair as it is stored.
+    #[inline]
+    fn step(&mut self) -> Result<bool> {
         let next = match (&mut self.inner, self.direction) {
             (None, _) => None,
             (Some(inner), Direction::Forward) => inner.next(),
@@ -98,6 +129,43 @@ impl Cursor {
     #[track_caller]
     pub fn value(&self) -> &[u8] {
         self.current_pair.as_ref().expect(NOT_ON_A_PAIR).1.value()
+    }
+}
+
+/// A cursor that reads no long values, for walks that need only keys and sizes.
+pub struct KeyCursor(pub(super) Cursor);
+
+impl KeyCursor {
+    /// Works like [`Cursor::advance`].
+    ///
+    /// # Errors
+    /// See [`Cursor::advance`].
+    #[inline]
+    pub fn advance(&mut self) -> Result<bool> {
+        self.0.step()
+    }
+
+    /// Works like [`Cursor::key`].
+    #[inline]
+    #[track_caller]
+    pub fn key(&self) -> &[u8] {
+        self.0.key()
+    }
+
+    /// Returns the length of the key and the value together, in bytes.
+    ///
+    /// # Panics
+    /// See [`Cursor::key`].
+    #[inline]
+    #[track_caller]
+    pub fn pair_bytes(&self) -> u64 {
+        let long_bytes = self.0.reference().map(|(reference, _)| reference.len as usize);
+        (self.key().len() + long_bytes.unwrap_or(self.stored().len())) as u64
+    }
+
+    /// Returns the value, or a reference that ends in the same eight bytes.
+    pub(super) fn stored(&self) -> &[u8] {
+        self.0.value()
     }
 }
 

@@ -1,6 +1,6 @@
 //! The size of a range.
 
-use super::{CfName, Direction, Snapshot};
+use super::{CfName, Snapshot};
 use crate::Result;
 use crate::keys::KeyRange;
 
@@ -23,14 +23,14 @@ impl Snapshot {
     /// the properties of its tables.) The limit bounds the cost. Callers that often need a size
     /// keep a running total of their writes, and correct it with this method.
     pub fn measure(&self, cf: CfName, range: KeyRange, max_keys: u64) -> Result<RangeSize> {
-        let mut cursor = self.cursor(cf, range, Direction::Forward)?;
+        let mut cursor = self.key_cursor(cf, range)?;
         let mut size = RangeSize::default();
         while cursor.advance()? {
             if size.keys == max_keys {
                 return Ok(size);
             }
             size.keys += 1;
-            size.bytes += (cursor.key().len() + cursor.value().len()) as u64;
+            size.bytes += cursor.pair_bytes();
         }
         size.complete = true;
         Ok(size)

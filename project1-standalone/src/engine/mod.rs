@@ -30,15 +30,18 @@
 
 mod batch;
 mod cursor;
+mod long_values;
 mod measure;
 mod open;
 mod snapshot;
+mod table;
 mod upkeep;
 
 use std::sync::Arc;
 
 pub use batch::WriteBatch;
-pub use cursor::{Cursor, Direction};
+pub use cursor::{Cursor, Direction, KeyCursor};
+pub use long_values::MIN_LONG_VALUE_BYTES;
 pub use measure::RangeSize;
 pub use open::{Options, sync_dir};
 pub use snapshot::Snapshot;
@@ -87,6 +90,7 @@ pub enum Durability {
 }
 
 type Table = redb::ReadOnlyTable<&'static [u8], &'static [u8]>;
+type Guard = redb::OwnedAccessGuard<&'static [u8]>;
 type TableDefinition = redb::TableDefinition<'static, &'static [u8], &'static [u8]>;
 
 fn definition(cf: CfName) -> TableDefinition {
@@ -112,9 +116,7 @@ impl Engine {
         if batch.is_empty() {
             return Ok(());
         }
-        let writer = self.begin_write(durability)?;
-        batch.apply(&writer.transaction, &self.cfs)?;
-        writer.commit(batch)
+        self.begin_write(durability)?.write(batch)
     }
 
     /// Returns a snapshot of the current data.

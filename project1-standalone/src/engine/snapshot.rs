@@ -4,7 +4,10 @@ use std::sync::{Arc, OnceLock};
 
 use redb::{ReadTransaction, ReadableDatabase, ReadableTable};
 
-use super::{CfName, Current, Cursor, Direction, MAX_CFS, Table, definition, open};
+use super::long_values::{Reference, VALUES};
+use super::{
+    CF_DEFAULT, CfName, Current, Cursor, Direction, KeyCursor, MAX_CFS, Table, definition, open,
+};
 use crate::keys::KeyRange;
 use crate::{Error, Result};
 
@@ -18,6 +21,8 @@ pub struct Snapshot {
     // Opened on first use, because most requests read only one of the column families. This is an
     // array because every request creates a snapshot: a `Vec` took a twentieth of a get's time.
     tables: [OnceLock<Arc<Table>>; MAX_CFS],
+    separates_long_values: bool,
+    long_values: OnceLock<Option<Arc<Table>>>,
     reader_token: Arc<()>,
 }
 
@@ -31,6 +36,8 @@ impl Snapshot {
             transaction,
             cfs,
             tables: Default::default(),
+            separates_long_values: current.min_long_bytes.is_some(),
+            long_values: OnceLock::new(),
             reader_token: current.reader_token.clone(),
         })
     }
@@ -43,12 +50,45 @@ impl Snapshot {
     pub fn get(&self, cf: CfName, key: &[u8]) -> Result<Option<Vec<u8>>> {
         let value =
             self.table(cf)?.get(key).map_err(|e| open::storage_error("read a key", e.into()))?;
-        Ok(value.map(|guard| guard.value().to_vec()))
+        value.map(|stored| self.value_of(cf, stored.value())).transpose()
     }
 
     /// Returns a cursor over `range`. It starts before the first pair in its `direction`.
     pub fn cursor(&self, cf: CfName, range: KeyRange, direction: Direction) -> Result<Cursor> {
-        Cursor::new(self.table(cf)?.clone(), range, direction, self.reader_token.clone())
+        let (table, long_values) = (self.table(cf)?.clone(), self.long_values(cf)?.cloned());
+        Cursor::new(table, long_values, range, direction, self.reader_token.clone())
+    }
+
+    /// Returns a forward cursor over the keys of `range`.
+    pub fn key_cursor(&self, cf: CfName, range: KeyRange) -> Result<KeyCursor> {
+        self.cursor(cf, range, Direction::Forward).map(KeyCursor)
+    }
+
+    /// Returns the value for which these bytes of a column family stand.
+    pub(super) fn value_of(&self, cf: CfName, stored: &[u8]) -> Result<Vec<u8>> {
+        if let Some(reference) = Reference::parse(stored)
+            && let Some(values) = self.long_values(cf)?
+        {
+            return Ok(reference.load(values)?.value().to_vec());
+        }
+        Ok(stored.to_vec())
+    }
+
+    /// Returns the table of long values, if this column family has references to it.
+    fn long_values(&self, cf: CfName) -> Result<Option<&Arc<Table>>> {
+        if cf != CF_DEFAULT {
+            return Ok(None);
+        }
+        if let Some(table) = self.long_values.get() {
+            return Ok(table.as_ref());
+        }
+        let table = self.long_table(VALUES)?;
+        Ok(self.long_values.get_or_init(|| table).as_ref())
+    }
+
+    /// Opens one of the two tables for long values, if the file has them.
+    pub(super) fn long_table(&self, name: &'static str) -> Result<Option<Arc<Table>>> {
+        self.separates_long_values.then(|| self.open_table(name)).transpose()
     }
 
     pub(super) fn table(&self, cf: CfName) -> Result<&Arc<Table>> {
@@ -60,10 +100,12 @@ impl Snapshot {
         if let Some(table) = self.tables[slot].get() {
             return Ok(table);
         }
-        let table = self
-            .transaction
-            .open_table(definition(cf))
-            .map_err(|e| open::storage_error("open a column family", e.into()))?;
-        Ok(self.tables[slot].get_or_init(|| Arc::new(table)))
+        let table = self.open_table(cf)?;
+        Ok(self.tables[slot].get_or_init(|| table))
+    }
+
+    fn open_table(&self, name: &'static str) -> Result<Arc<Table>> {
+        let table = self.transaction.open_table(definition(name));
+        table.map(Arc::new).map_err(|e| open::storage_error("open a column family", e.into()))
     }
 }

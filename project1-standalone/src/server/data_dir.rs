@@ -116,17 +116,17 @@ impl DataDir {
         }
     }
 
-    /// Durably records that the directory has all its files. From then on, a missing file is an
-    /// error.
+    /// Durably records that the directory has all its files, and the layout's format. From then on,
+    /// a missing file is an error.
     ///
     /// # Errors
     /// [`Error::Unusable`].
     pub fn complete(&mut self) -> Result<()> {
-        if self.is_complete() { Ok(()) } else { self.complete_as(self.layout.format) }
+        self.complete_as(self.layout.format)
     }
 
-    /// Works like [`DataDir::complete`], and raises the directory's format to at least `format`.
-    /// Give the lowest format that describes the content, so that older releases can still open it.
+    /// Works like [`DataDir::complete`], but raises the directory's format only to `format`. Give the
+    /// lowest format that describes the content, so that older releases can still open it.
     ///
     /// # Errors
     /// [`Error::Unusable`].

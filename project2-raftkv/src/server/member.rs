@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use standalone::engine::MIN_LONG_VALUE_BYTES;
 use standalone::latches::Latches;
 use standalone::pd::for_pd;
 use standalone::raw::RawApi;
@@ -30,7 +31,8 @@ use crate::peer::GcLimits;
 use crate::store::RegionJob;
 use crate::{RaftStorage, Result, Store, store};
 
-const LAYOUT: Layout = Layout { holds: "raftkv", format: 1, files: &[STORE] };
+/// Format 3 keeps long values in a table of their own.
+const LAYOUT: Layout = Layout { holds: "raftkv", format: 3, files: &[STORE] };
 
 /// The options of a [`Member`].
 #[derive(Debug, Clone)]
@@ -105,7 +107,9 @@ impl Member {
         let Opened { kv, log, mut store } = open(&config.data, config.cache_bytes, |kv, log| {
             Store::open_as_server(kv.clone(), log.clone(), setup.clone(), 0)
         })?;
+        // Older releases must refuse the directory before they could misread it.
         data.complete()?;
+        kv.separate_long_values(MIN_LONG_VALUE_BYTES)?;
         let listener = Listener::bind("--peers", own).await?;
         let addr = listener.addr();
         let extra = match &config.pd_addr {

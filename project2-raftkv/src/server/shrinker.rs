@@ -1,5 +1,5 @@
-//! The thread that gives disk space back. It removes expired values ([`ExpiryCheck`]), and shrinks
-//! the files of the data and the log ([`Engine::shrink`]).
+//! The thread that gives disk space back. It removes expired values ([`ExpiryCheck`]) and unused
+//! long ones, and shrinks the files of the data and the log ([`Engine::shrink`]).
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,11 +24,14 @@ const PIECE_DELAY: Duration = Duration::from_millis(5);
 /// A full disk would stop the store, but a store that refuses puts must still shrink its files.
 const MAX_RESERVE_BYTES: u64 = 32 << 20;
 
+/// The disk space that two commits take when they remove unused values, in bytes.
+const REMOVAL_BYTES: u64 = 2 << 20;
+
 /// The running thread. Dropping this waits for its end, so that the files can be opened again.
 pub struct Shrinker(Option<(Sender<()>, JoinHandle<()>)>);
 
 impl Shrinker {
-    /// Starts the thread. It reports a failure of the log to `done`. `confirmed` returns the time up
+    /// Starts the thread. It reports a failure of the disk to `done`. `confirmed` returns the time up
     /// to which another clock agrees that values have expired.
     pub(super) fn start<J: Send + 'static>(
         kv: Engine,
@@ -89,9 +92,14 @@ fn run(
     stop: &Receiver<()>,
 ) -> Result<()> {
     let (mut kv_check, mut log_check) = (WasteCheck::default(), WasteCheck::default());
-    let mut expiry = ExpiryCheck::default();
+    let (mut expiry, mut unused_before) = (ExpiryCheck::default(), 0);
     while sleep(stop, FILE_CHECK_INTERVAL) {
         remove_expired(kv, &mut expiry, confirmed(), stop);
+        // While their number grows, it is cheaper to wait: neighbours are then removed together.
+        if kv.unused_values()? <= unused_before {
+            remove_unused(kv, || kv.path().and_then(free_bytes), stop)?;
+        }
+        unused_before = kv.unused_values()?;
         match log.reclaim()? {
             Some(table) => {
                 shrink(&table, &mut log_check, stop);
@@ -117,6 +125,21 @@ fn remove_expired(
     {
         tracing::warn!(%error, "could not remove expired values: will try again");
     }
+}
+
+/// Removes unused long values. That reuses the same few pages, unless a reader keeps them. The file
+/// then grows, so the work waits for the next check if the disk gets full.
+fn remove_unused(
+    kv: &Engine,
+    free_bytes: impl Fn() -> Option<u64>,
+    stop: &Receiver<()>,
+) -> Result<()> {
+    let free = || free_bytes().unwrap_or(u64::MAX);
+    let reserve = MAX_RESERVE_BYTES.min(free().saturating_sub(REMOVAL_BYTES));
+    if reserve >= REMOVAL_BYTES {
+        kv.remove_unused_values(|| free() >= reserve && sleep(stop, PIECE_DELAY))?;
+    }
+    Ok(())
 }
 
 /// Shrinks a file if it is mostly unused.
@@ -173,6 +196,26 @@ fn a_copy_that_cannot_fit_is_not_begun() {
     let (_alive, stop) = channel();
     let fits = |mib: u64| shrink_if_it_fits(&kv, || Some(mib << 20), &stop).unwrap();
     assert_eq!([fits(1), fits(4)], [false, true]);
+}
+
+#[test]
+fn unused_values_are_removed_only_while_the_disk_has_room() {
+    use standalone::engine::{CF_DEFAULT, Durability, Options, WriteBatch};
+    let kv = Engine::in_memory(&Options::default()).unwrap();
+    kv.separate_long_values(0).unwrap();
+    let (mut fill, mut clear) = (WriteBatch::new(), WriteBatch::new());
+    for key in (0..3_000_u32).map(u32::to_be_bytes) {
+        fill.put(CF_DEFAULT, key, [7; 8]);
+        clear.delete(CF_DEFAULT, key);
+    }
+    [fill, clear].iter().for_each(|batch| kv.write(batch, Durability::None).unwrap());
+    let (_alive, stop) = channel();
+    let left = |mib: u64, mib_per_call: u64| {
+        let free = std::cell::Cell::new(mib);
+        remove_unused(&kv, || Some(free.replace(free.get() - mib_per_call) << 20), &stop).unwrap();
+        kv.unused_values().unwrap()
+    };
+    assert_eq!([left(3, 0), left(20, 1), left(20, 0)], [3_000 - 256, 3_000 - 4 * 256, 0]);
 }
 
 #[test]

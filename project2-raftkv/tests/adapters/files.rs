@@ -57,6 +57,10 @@ pub fn open(
     let cache_bytes = if is_server(recorder) { 32 << 10 } else { 4 << 20 };
     let options = Options { cache_bytes, verify: checked, ..Options::default() };
     let kv = engine(recorder.disk(DATA), &options)?;
+    if is_server(recorder) {
+        // The storms write only short values, so all count as long.
+        kv.separate_long_values(0)?;
+    }
     let options = Options { cfs: vec![CF_DEFAULT], ..options };
     let table = engine(recorder.disk(LOG), &options)?;
     if checked {

@@ -3,7 +3,9 @@
 use proto::metapb::Region;
 use raftkv::Result;
 use raftkv::region::data_spans;
-use standalone::engine::{DATA_CFS, Direction, Engine};
+#[allow(unused_imports, reason = "for solutions that open a cursor themselves")]
+use standalone::engine::Direction;
+use standalone::engine::{DATA_CFS, Engine};
 use standalone::keys::KeyRange;
 
 use super::keys::boundary_of;
@@ -82,10 +84,10 @@ fn weigh(
     mut go_on: impl FnMut(&[u8], u64) -> bool,
 ) -> Result<u64> {
     let view = kv.snapshot()?;
-    let mut cursor = view.cursor(cf, span.clone(), Direction::Forward)?;
+    let mut cursor = view.key_cursor(cf, span.clone())?;
     let mut weight = 0;
     while cursor.advance()? {
-        weight += (cursor.key().len() + cursor.value().len()) as u64;
+        weight += cursor.pair_bytes();
         if !go_on(cursor.key(), weight) {
             break;
         }

@@ -191,13 +191,17 @@ fn a_directory_of_a_newer_release_is_refused_by_name() {
     ];
     for (holds, package, program, args) in servers {
         let data = TempDir::new().expect("a temporary directory can be created");
-        fs::write(data.path().join("format"), format!("{holds} format 3\n"))
+        fs::write(data.path().join("format"), format!("{holds} format 4\n"))
             .expect("the file can be written");
         let mut command = Command::new(binary::build_of(package, program));
         let said = refusal(command.args(args).arg("--data").arg(data.path()));
-        let newest = if ["store", "scheduler"].contains(&holds) { 2 } else { 1 };
+        let newest = match holds {
+            "standalone" => 1,
+            "scheduler" => 2,
+            _ => 3,
+        };
         let expected =
-            format!("by format 3, this program reads formats up to {newest}: use a newer");
+            format!("by format 4, this program reads formats up to {newest}: use a newer");
         assert!(said.contains(&expected), "{program}: {said}");
     }
 }

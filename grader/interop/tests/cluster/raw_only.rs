@@ -113,7 +113,7 @@ async fn a_raw_cluster_refuses_transactions_by_name_also_with_a_rebuilt_schedule
         GetRequest { context: Some(context), key: "k".into(), version: 1, ..Default::default() };
     let answer = format!("{:?}", store.kv_get(get).await);
     assert!(answer.contains(REFUSAL), "{answer}");
-    assert_eq!(fs::read_to_string(cluster.disk(0).join("format")).unwrap(), "store format 2\n");
+    assert_eq!(fs::read_to_string(cluster.disk(0).join("format")).unwrap(), "store format 3\n");
 
     cluster.kill_scheduler();
     fs::remove_dir_all(cluster.scheduler_disk()).unwrap();

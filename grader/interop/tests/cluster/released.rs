@@ -112,6 +112,9 @@ async fn clusters_with_one_scheduler() {
             }
             server.kill();
         }
+        // Its long values are now in a table that the old release would misread.
+        let format = std::fs::read_to_string(data.path().join("store-1/format")).unwrap();
+        assert_eq!(format, "store format 3\n");
     }
 }
 

@@ -9,6 +9,7 @@
 //! in use and verifies it ([`Options::verify`](crate::engine::Options::verify)). That first read supplies
 //! the checksums of the existing blocks, unless they were [saved](super::saved).
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::mem;
@@ -49,8 +50,8 @@ struct Known {
     block_checksums: Vec<u32>,
     /// The checksum of the last header.
     header_checksum: u32,
-    /// The blocks that were written since then.
-    changed_since_header: Vec<Entry>,
+    /// The blocks that were written since then, with their checksums.
+    changed_since_header: BTreeMap<u32, u32>,
 }
 
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -115,8 +116,13 @@ impl Checksums {
         for (block, checksum) in blocks(offset, bytes) {
             let mut known = lock(&self.known);
             *slot(&mut known.block_checksums, block) = checksum;
-            known.changed_since_header.push((block, checksum));
+            known.changed_since_header.insert(block, checksum);
         }
+    }
+
+    /// Returns the size of the blocks that were written since the last header.
+    pub(super) fn changed_bytes(&self) -> u64 {
+        lock(&self.known).changed_since_header.len() as u64 * BLOCK_BYTES as u64
     }
 
     /// Forgets the blocks beyond the file's new length.
@@ -227,7 +233,7 @@ impl Checksums {
                 if saved.is_due(blocks) {
                     self.save_all(saved);
                 }
-                saved.append(header, &changed);
+                saved.append(header, &Vec::from_iter(changed));
             }
             Some(saved) => saved.remove(),
             None => {}

@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 use super::shrink::PIECE_BYTES;
 use crate::Result;
 use crate::clock::UnixSeconds;
-use crate::engine::{CfName, Direction, Durability, Engine, WriteBatch};
+use crate::engine::{CfName, Durability, Engine, WriteBatch};
 use crate::keys::{KeyRange, RAW_PREFIX};
 use crate::raw::value;
 
@@ -95,15 +95,15 @@ impl ExpiryCheck {
         // No batch may come between reading a value and removing it.
         let writers = engine.lock_writers();
         let range = KeyRange { start, end: vec![RAW_PREFIX + 1] };
-        let mut cursor = engine.snapshot()?.cursor(cf, range, Direction::Forward)?;
+        let mut cursor = engine.snapshot()?.key_cursor(cf, range)?;
         let (mut expired, mut bytes, mut next) = (WriteBatch::new(), 0, None);
         while cursor.advance()? {
-            let (key, stored) = (cursor.key(), cursor.value());
+            let (key, stored) = (cursor.key(), cursor.stored());
             if bytes >= PIECE_BYTES {
                 next = Some(key.to_vec());
                 break;
             }
-            let (len, expiry) = ((key.len() + stored.len()) as u64, first_of([(key, stored)]));
+            let (len, expiry) = (cursor.pair_bytes(), first_of([(key, stored)]));
             bytes += len;
             if expiry <= now {
                 expired.delete(cf, key);
@@ -115,9 +115,7 @@ impl ExpiryCheck {
         drop(cursor);
         if !expired.is_empty() {
             // redb reuses the pages only after a durable commit.
-            let writer = engine.begin_locked(writers, Durability::Immediate)?;
-            expired.apply(&writer.transaction, &engine.cfs)?;
-            writer.commit(&expired)?;
+            engine.begin_locked(writers, Durability::Immediate)?.write(&expired)?;
         }
         Ok(next)
     }

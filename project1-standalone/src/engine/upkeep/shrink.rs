@@ -23,8 +23,9 @@ use std::sync::{Arc, PoisonError};
 use redb::{ReadableTable as _, ReadableTableMetadata as _};
 
 use super::{Current, replace};
+use crate::engine::long_values::{UNUSED, VALUES};
 use crate::engine::open::{storage_error, sync_dir};
-use crate::engine::{CfName, Durability, Engine, Options, WriteBatch};
+use crate::engine::{CfName, Durability, Engine, Options, Snapshot, Table, WriteBatch};
 use crate::{Error, Result};
 
 /// The size of a piece in bytes. Its last pair may exceed it.
@@ -59,7 +60,8 @@ fn failed(error: impl ToString) -> Error {
 }
 
 /// Decides when the file of one engine should shrink. Measuring reads the whole file, so it is done
-/// only after a quarter of the keys have been deleted, and rarely otherwise.
+/// only after a quarter of the keys have been deleted, and rarely otherwise. A store that is being
+/// loaded needs its disk, so the measurement waits for that.
 #[derive(Debug, Default)]
 pub struct WasteCheck {
     /// The largest number of keys since the last measurement.
@@ -81,11 +83,13 @@ impl WasteCheck {
         let Some(path) = engine.path() else { return Ok(false) };
         let len = path.metadata().map_err(failed)?.len();
         let view = engine.snapshot()?;
-        let tables = engine.cfs.iter().map(|cf| view.table(cf)).collect::<Result<Vec<_>>>()?;
+        let tables = engine.tables(&view)?;
         let keys = tables.iter().map(|table| table.len().map_err(failed)).sum::<Result<u64>>()?;
+        let is_growing = keys > self.peak_key_count + self.peak_key_count / 16;
         self.peak_key_count = self.peak_key_count.max(keys);
         self.checks_to_skip = self.checks_to_skip.saturating_sub(1);
         if len <= TOLERATED_WASTE_BYTES
+            || is_growing
             || (self.checks_to_skip > 0 && keys >= self.peak_key_count / 4 * 3)
         {
             return Ok(false);
@@ -119,15 +123,22 @@ impl Engine {
     /// The file cannot be read.
     pub fn used_bytes(&self) -> Result<u64> {
         let view = self.snapshot()?;
-        let size = |cf: &CfName| {
-            let stats = view.table(cf)?.stats().map_err(failed)?;
+        let size = |table: &Arc<Table>| {
+            let stats = table.stats().map_err(failed)?;
             Ok(stats.stored_bytes() + stats.metadata_bytes() + stats.fragmented_bytes())
         };
-        self.cfs.iter().map(size).sum()
+        self.tables(&view)?.iter().map(size).sum()
     }
 
-    /// Returns true while [`Engine::shrink`] is copying, or expired values are being removed. A
-    /// write may then wait for an fsync.
+    /// Returns the column families, and the tables for long values.
+    fn tables(&self, view: &Snapshot) -> Result<Vec<Arc<Table>>> {
+        let cfs = self.cfs.iter().map(|cf| view.table(cf).cloned());
+        let long = [VALUES, UNUSED].map(|name| view.long_table(name).transpose());
+        cfs.chain(long.into_iter().flatten()).collect()
+    }
+
+    /// Returns true while [`Engine::shrink`] is copying, or expired or unused values are being
+    /// removed. A write may then wait for an fsync.
     pub fn is_shrinking(&self) -> bool {
         self.shared.shrinking.load(Ordering::Relaxed)
     }
@@ -168,8 +179,12 @@ impl Engine {
         replace::create_like(&copy, path).map_err(failed)?;
         let old_checksums = self.current().checksums.clone().expect("a file has checksums");
         let checksums = old_checksums.for_copy();
-        let db = options.open_file(&copy, checksums.clone())?;
+        let mut db = options.open_file(&copy, checksums.clone())?;
         options.create_tables(&db.db)?;
+        let min_long_bytes = self.current().min_long_bytes;
+        if let Some(min_bytes) = min_long_bytes {
+            db.separate_long_values(min_bytes)?;
+        }
         *self.lock_writers() = Shrink::Copying(db);
         for &cf in self.cfs.iter() {
             let mut from = Bound::Unbounded;
@@ -210,7 +225,7 @@ impl Engine {
         let (view, mut piece, mut last) = (self.snapshot()?, WriteBatch::new(), None);
         for pair in view.table(cf)?.range((from, Bound::Unbounded)).map_err(unreadable)? {
             let (key, value) = pair.map_err(unreadable)?;
-            piece.put(cf, key.value(), value.value());
+            piece.put(cf, key.value(), view.value_of(cf, value.value())?);
             if piece.bytes() >= PIECE_BYTES {
                 last = Some(key.value().to_vec());
                 break;

@@ -18,7 +18,7 @@
 //! | a leader's entry, on a follower | yes | yes | only if a full leader would propose it | `intake` |
 //! | vote, truncation, split by size, change of members, expiry | yes | yes | yes | |
 //! | snapshot | if it fits | if it fits | no | `intake` |
-//! | the copy that shrinks a file | if it fits | if it fits | if it fits | project 2's `shrinker.rs` |
+//! | the copy that shrinks a file; removal of unused values | if it fits | if it fits | if it fits | project 2's `shrinker.rs` |
 //!
 //! A leader refuses a write before it proposes it, so a refusal changes nothing and takes no space.
 //! A commit is never refused, because its transaction may be decided already. Such writes are

@@ -12,6 +12,7 @@ use raftkv::server::{
     self, Extras, Input, MemoryBudget, Opened, STORE, StoreService, TICK, Transport,
     between_stores, draw,
 };
+use standalone::engine::MIN_LONG_VALUE_BYTES;
 use standalone::pd::TIKV_VERSION;
 pub use standalone::server::GrpcService as Clients;
 use standalone::server::net::Listener;
@@ -40,9 +41,9 @@ use crate::membership::Node;
 use crate::process::AnyError;
 use crate::raftstore::{Budget, Config, Store};
 
-/// Format 2 is for a cluster of raw keys, whose splits an older release would refuse to apply.
+/// Format 3 keeps long values in a table of their own.
 pub(super) const LAYOUT: Layout =
-    Layout { holds: "store", format: 2, files: &[identity::FILE_NAME, STORE] };
+    Layout { holds: "store", format: 3, files: &[identity::FILE_NAME, STORE] };
 
 /// The parts from which a service for clients can be built.
 pub struct Handles {
@@ -151,7 +152,9 @@ impl StoreServer {
             Store::open_as_server(kv, log.clone(), config.clone(), budget, Node::new, 0)
         });
         let Opened { kv, log, mut store } = opened.map_err(lost)?;
-        data.complete_as(if pd.is_raw_only() { LAYOUT.format } else { 1 })?;
+        // Older releases must refuse the directory before they could misread it.
+        data.complete()?;
+        kv.separate_long_values(MIN_LONG_VALUE_BYTES).map_err(|e| lost(e.into()))?;
         if pd.is_raw_only() {
             store.hold_only_raw_keys();
         }

@@ -130,7 +130,7 @@ async fn slow_syncs_neither_end_the_pacing_of_deletes_nor_hold_them_forever() {
     // The log is slower than the wait for a majority, and the data than the pause between counts.
     disks.cluster.arm(0, "raft_before_save=sleep(2200);raft_between_save=sleep(3500)");
     disks.leave_and_wait(0, 30).await;
-    let scattered: Vec<_> = keys(0..LOADED / 2, 0).into_iter().step_by(4).collect();
+    let scattered: Vec<_> = keys(0..LOADED / 2, 0).into_iter().step_by(KEYS_PER_PAGE).collect();
     let deletes = scattered.chunks(2000).map(|batch| disks.raw(batch, None));
     futures_util::future::try_join_all(deletes).await.unwrap();
     assert_eq!(disks.raw_get(&scattered[0]).await, None);
@@ -139,7 +139,10 @@ async fn slow_syncs_neither_end_the_pacing_of_deletes_nor_hold_them_forever() {
 }
 
 /// The number of keys in a [`loaded_store`]. Their pages take 47 MiB.
-const LOADED: usize = 48_000;
+const LOADED: usize = 84_000;
+
+/// The number of those keys on a page. Their values are just short enough to be on it, too.
+const KEYS_PER_PAGE: usize = 7;
 
 /// Starts and fills a store. Its next start reads this `config` from the returned file.
 async fn loaded_store(config: &str) -> Option<(SmallDisks, NamedTempFile)> {
@@ -153,7 +156,7 @@ async fn loaded_store(config: &str) -> Option<(SmallDisks, NamedTempFile)> {
 
 async fn load(disks: &SmallDisks) {
     for batch in keys(0..LOADED, 0).chunks(1000) {
-        disks.raw(batch, Some(&[7; 900])).await.unwrap();
+        disks.raw(batch, Some(&[7; 500])).await.unwrap();
     }
 }
 
@@ -162,7 +165,7 @@ async fn delete_scattered_keys(mut disks: SmallDisks) {
     let all = keys(0..LOADED, 0);
     for first in 0..2 {
         // Each of these keys is on another page.
-        let scattered: Vec<_> = all[first..].iter().step_by(4).cloned().collect();
+        let scattered: Vec<_> = all[first..].iter().step_by(KEYS_PER_PAGE).cloned().collect();
         let deletes = scattered.chunks(2000).map(|batch| disks.raw(batch, None));
         futures_util::future::try_join_all(deletes).await.unwrap();
         // A write is answered before its pages are copied, but a read waits for them.

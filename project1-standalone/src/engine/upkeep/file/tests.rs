@@ -7,7 +7,7 @@ use sim::disk::{DiskCall, DiskOp, RecordingDisk};
 use super::*;
 use crate::Result;
 use crate::engine::upkeep::checksums::Damage;
-use crate::engine::{CF_DEFAULT, Durability, Engine, Options, WriteBatch};
+use crate::engine::{CF_DEFAULT, Durability, Engine, MIN_LONG_VALUE_BYTES, Options, WriteBatch};
 
 const KEYS: u32 = 100;
 
@@ -74,7 +74,9 @@ impl StorageBackend for Disk {
 /// Opens an engine whose cache holds about a third of one round.
 fn open(disk: impl StorageBackend) -> Engine {
     let options = Options { cache_bytes: 128 << 10, ..Options::default() };
-    Engine::with_checked_backend(disk, &options).unwrap()
+    let engine = Engine::with_checked_backend(disk, &options).unwrap();
+    engine.separate_long_values(MIN_LONG_VALUE_BYTES).unwrap();
+    engine
 }
 
 fn put(engine: &Engine, round: u8, how: Durability) -> Result<()> {
