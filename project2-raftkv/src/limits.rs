@@ -3,7 +3,7 @@
 /// The size of the durable entries that a peer keeps in memory for its followers, in bytes.
 pub const ENTRY_CACHE_BYTES: usize = 8 << 20;
 
-/// The limit for data that waits to be written to one of the two files, in bytes. Once it is
+/// The limit for data that waits for its commit in a store with readers, in bytes. Once it is
 /// reached, the server delays new entries.
 pub const BEHIND_BYTES: u64 = 256 << 10;
 

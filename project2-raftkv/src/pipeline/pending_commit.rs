@@ -11,11 +11,8 @@ use std::collections::BTreeSet;
 use std::mem;
 
 use raftcore::{Index, Term};
-use standalone::engine::WriteBatch;
 
-use super::commit_batching::CommitBatching;
 use crate::apply::{Applied, ApplyResult};
-use crate::limits::{BEHIND_BYTES, BEHIND_WRITES};
 use crate::log_store::LogBatch;
 use crate::{Life, RegionId};
 
@@ -35,12 +32,12 @@ pub struct PendingCommit<O, J> {
     pub upto: u64,
     /// True if the commit is synced, or must be.
     pub synced: bool,
-    /// True if the commit must not be postponed, for example because a reader waits for it.
+    /// True if a reader waits for the commit.
+    pub has_reader: bool,
+    /// True if other work needs the commit, so that it must not be postponed.
     pub needed: bool,
     /// The lives of the peers that have a writer without an answer in `applied`.
     unanswered_lives: BTreeSet<u64>,
-    /// The facts that decide whether a server postpones the commit.
-    pub(super) batching: CommitBatching,
 }
 
 impl<O, J> Default for PendingCommit<O, J> {
@@ -51,9 +48,9 @@ impl<O, J> Default for PendingCommit<O, J> {
             jobs: Vec::new(),
             upto: 0,
             synced: false,
+            has_reader: false,
             needed: false,
             unanswered_lives: BTreeSet::new(),
-            batching: CommitBatching::default(),
         }
     }
 }
@@ -93,22 +90,14 @@ impl<O, J> PendingCommit<O, J> {
         released
     }
 
-    /// Returns true if this commit is as large as it should get with this data. That is more than
-    /// [`is_behind`] allows if the store has no readers.
-    pub fn is_behind(&self, data: &WriteBatch) -> bool {
-        self.batching.is_behind(data)
-    }
-
     /// Returns true if any work would be delayed if the commit were postponed.
     pub(super) fn is_urgent(&self) -> bool {
-        self.needed || self.synced || !self.unanswered_lives.is_empty() || !self.jobs.is_empty()
+        self.has_reader
+            || self.needed
+            || self.synced
+            || !self.unanswered_lives.is_empty()
+            || !self.jobs.is_empty()
     }
-}
-
-/// Returns true if the next commit is as large as it should get, because readers wait for all of
-/// it. The driver then delays new entries.
-pub fn is_behind(data: &WriteBatch) -> bool {
-    data.bytes() >= BEHIND_BYTES || data.len() >= BEHIND_WRITES
 }
 
 #[cfg(test)]

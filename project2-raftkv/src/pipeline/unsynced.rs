@@ -11,6 +11,8 @@ use crate::peer::Micros;
 /// The amount of committed data that is not synced yet.
 pub struct Unsynced {
     sync_interval: Micros,
+    usual_max_bytes: u64,
+    /// The usual limit, or a multiple that the [`CommitPace`](super::CommitPace) allows.
     max_bytes: u64,
     /// The offset of this store's sync times within the interval.
     sync_offset: Micros,
@@ -28,6 +30,7 @@ impl Unsynced {
         let phase = every.saturating_mul(millionths) / 1_000_000;
         Unsynced {
             sync_interval: every.max(1),
+            usual_max_bytes: max_bytes,
             max_bytes,
             sync_offset: phase,
             bytes: 0,
@@ -40,7 +43,17 @@ impl Unsynced {
         if self.is_empty() {
             self.first_write_time = now;
         }
-        self.bytes += bytes;
+        self.bytes = self.bytes.saturating_add(bytes);
+    }
+
+    /// Makes a sync due, whatever the limits are.
+    pub fn make_due(&mut self) {
+        self.bytes = u64::MAX;
+    }
+
+    /// Sets the limit for bytes to this multiple of the usual one.
+    pub(super) fn stretch(&mut self, factor: u64) {
+        self.max_bytes = self.usual_max_bytes.saturating_mul(factor);
     }
 
     /// Records that everything is synced.

@@ -17,10 +17,13 @@ use super::transport::{Neighbours, Transport};
 use super::workers::{Done, KvWriter, REGION_QUEUE, log_writer, worker};
 use crate::log_store::LogStore;
 use crate::pipeline::{Action, LogWrite, Watchdog, answer};
-use crate::store::limits::BEHIND_BYTES;
 use crate::{Error, Result};
 
 type WriteId = u64;
+
+/// The size of the unfinished log writes at which new entries are delayed, in bytes. They share
+/// one fsync, so a lower limit slows a load down.
+const MAX_QUEUED_LOG_BYTES: u64 = 1 << 20;
 
 /// A worker's queue, and the work that did not fit into it.
 struct Queue<W> {
@@ -209,7 +212,7 @@ impl<J: Send + 'static, N: Neighbours> Executor<J, N> {
     /// Returns true if the log writer has enough work. A vote would wait behind all of it.
     pub fn is_behind(&self) -> bool {
         let bytes: u64 = self.log_writes.iter().map(|(_, bytes)| bytes).sum();
-        bytes >= BEHIND_BYTES || !self.log.overflow.is_empty()
+        bytes >= MAX_QUEUED_LOG_BYTES || !self.log.overflow.is_empty()
     }
 }
 

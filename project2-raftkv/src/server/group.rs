@@ -222,7 +222,10 @@ impl Driven for Driver {
         self.executor.done(&done)?;
         match done {
             Done::Log(result) => self.store.log_written(result?),
-            Done::Kv(result) => result.and_then(|()| self.store.kv_written()),
+            Done::Kv(result) => {
+                self.store.kv_measured(result?);
+                self.store.kv_written()
+            }
             Done::Job(done) => self.store.region_done(done),
         }
     }

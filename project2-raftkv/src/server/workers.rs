@@ -8,10 +8,11 @@ use std::time::{Duration, Instant};
 use standalone::engine::{Durability, Engine};
 use tokio::sync::mpsc::UnboundedSender;
 
-use super::sync_pace::SyncPace;
 use crate::Result;
 use crate::error::Error;
 use crate::log_store::{LogBatch, LogStore};
+use crate::peer::Micros;
+use crate::pipeline::CommitCost;
 use crate::store::{KvWrite, LogWrite};
 
 /// The maximum number of waiting log writes. They are merged into one commit, so this limits memory
@@ -35,7 +36,7 @@ pub enum Done<J> {
     /// All log writes up to this one are durable, or the disk failed.
     Log(Result<u64>),
     /// The write of the data is committed, or the disk failed.
-    Kv(Result<()>),
+    Kv(Result<CommitCost>),
     /// A job of the region worker has ended.
     Job(J),
 }
@@ -102,7 +103,6 @@ fn write_logs<J>(
 pub struct KvWriter {
     kv: Engine,
     queue: SyncSender<KvWrite>,
-    pace: Arc<SyncPace>,
 }
 
 impl KvWriter {
@@ -116,21 +116,25 @@ impl KvWriter {
         done: UnboundedSender<Done<J>>,
         took: impl Fn(Duration, Durability) + Send + 'static,
     ) -> Result<Self> {
-        let pace = Arc::new(SyncPace::new());
-        let (engine, measured) = (kv.clone(), pace.clone());
+        let engine = kv.clone();
         let queue = worker("kv writer", MAX_QUEUED_KV_WRITES, done, move |mut write: KvWrite| {
-            let began = Instant::now();
+            let (began, page_bytes) = (Instant::now(), engine.unsynced_page_bytes());
             write.batch.simplify();
-            let done = write.run(&engine);
-            if write.durability == Durability::Immediate {
-                let file = engine.path().and_then(|path| path.metadata().ok());
-                measured.synced(began.elapsed(), file.map_or(u64::MAX, |file| file.len()));
-            }
-            took(began.elapsed(), write.durability);
-            report_if_slow("data", began.elapsed());
-            Done::Kv(done)
+            let written = write.run(&engine);
+            let elapsed = began.elapsed();
+            took(elapsed, write.durability);
+            report_if_slow("data", elapsed);
+            Done::Kv(written.map(|()| match write.durability {
+                Durability::None => {
+                    CommitCost::Unsynced { page_bytes: engine.unsynced_page_bytes() }
+                }
+                Durability::Immediate => {
+                    let took = elapsed.as_micros().try_into().unwrap_or(Micros::MAX);
+                    CommitCost::Synced { took, page_bytes, file_bytes: file_bytes(&engine) }
+                }
+            }))
         })?;
-        Ok(KvWriter { kv, queue, pace })
+        Ok(KvWriter { kv, queue })
     }
 
     /// Writes the data, or passes it to the thread. Returns true if the write is already complete.
@@ -139,9 +143,6 @@ impl KvWriter {
     /// # Errors
     /// Any error of the disk, or the writer thread has ended.
     pub(crate) fn write(&self, mut write: KvWrite, idle: bool) -> Result<bool> {
-        if self.pace.add(write.batch.len() as u64) {
-            write.durability = Durability::Immediate;
-        }
         let small =
             write.durability == Durability::None && write.batch.bytes() <= MAX_INLINE_WRITE_BYTES;
         if idle && small {
@@ -154,6 +155,11 @@ impl KvWriter {
         self.queue.send(write).map_err(gone)?;
         Ok(false)
     }
+}
+
+/// Returns the length of an engine's file, or the largest number if it is unknown.
+fn file_bytes(engine: &Engine) -> u64 {
+    engine.path().and_then(|path| path.metadata().ok()).map_or(u64::MAX, |file| file.len())
 }
 
 /// Starts a worker that does one job after the other. Its queue holds up to `room` jobs. The worker

@@ -17,7 +17,7 @@ use crate::log_store::LogStore;
 use crate::node::Node;
 use crate::peer::{Micros, Peer, Round};
 use crate::peer_storage::{self, INIT_INDEX, Opened, load, load_region};
-use crate::pipeline::LogWrites;
+use crate::pipeline::{CommitPace, LogWrites};
 use crate::region::{FIRST_REGION, first_region};
 use crate::snapshot;
 use crate::{Result, keys};
@@ -35,7 +35,7 @@ impl Store {
     ) -> Result<Self> {
         config.flush_every = super::limits::FLUSH_EVERY;
         let mut store = Self::open(kv, log, config, now)?;
-        store.commit_lazily();
+        store.pace = Some(CommitPace::default());
         Ok(store)
     }
 
@@ -93,7 +93,7 @@ impl Store {
             began: now,
             now,
             writing: LogWrites::default(),
-            lazy: false,
+            pace: None,
             unsynced,
             durable_applied: applied,
             // Repeat the removal of old log entries, which may not have been completed before the

@@ -32,7 +32,8 @@ impl Store {
             }
         }
         self.resting.upto = self.apply.state().applied_index;
-        self.resting.needed |= self.peer.has_readers() || self.round.restore.is_some();
+        self.resting.has_reader |= self.peer.has_readers();
+        self.resting.needed |= self.round.restore.is_some();
         // Snapshots are built and installed after all other work of the round.
         let (restore, build) = (self.round.restore.take(), mem::take(&mut self.round.build));
         self.stream_snapshots();

@@ -60,13 +60,19 @@ impl<N: MembershipNode> MultiStore<N> {
         }
     }
 
+    /// Reports whether the disk has too little space for large commits and rare syncs.
+    #[cfg(feature = "server")]
+    pub(super) fn set_space_scarce(&mut self, is_scarce: bool) {
+        self.writes.pace.iter_mut().for_each(|pace| pace.is_space_scarce = is_scarce);
+    }
+
     /// Keeps the files from growing. Call this after each tick while the disk is short of space.
     /// Above `log_budget` bytes, the logs are truncated even if a member lacks entries.
     #[cfg(feature = "server")]
     pub(super) fn save_space(&mut self, log_budget: u64) {
         // Even a delete copies its pages, and the old ones are free only after a sync.
         if !self.writes.unsynced.is_empty() {
-            self.writes.unsynced.add(self.config.flush_bytes, self.now);
+            self.writes.unsynced.make_due();
         }
         if self.ticks.is_multiple_of(LOG_CHECK_INTERVAL_TICKS) {
             self.trim_logs(SHORT_LOG_BYTES, log_budget);
@@ -89,7 +95,7 @@ impl<N: MembershipNode> MultiStore<N> {
         if let Some((region, _)) = all.find(|(_, r)| r.is_initialised() && !r.peer.is_installing())
         {
             self.unsynced_regions.insert(*region);
-            self.writes.unsynced.add(self.config.flush_bytes, self.now);
+            self.writes.unsynced.make_due();
         }
     }
 

@@ -171,7 +171,7 @@ use raftkv::log_store::{LogBatch, LogStore};
 use raftkv::observer::PeerObserver;
 use raftkv::peer::{Micros, Peer, Round};
 use raftkv::peer_storage::PeerStorage;
-use raftkv::pipeline::{self, Pipeline, ReadyId};
+use raftkv::pipeline::{self, CommitCost, CommitPace, Pipeline, ReadyId};
 use standalone::engine::WriteBatch;
 
 pub use budget::Budget;
@@ -417,20 +417,26 @@ impl<N: MembershipNode> MultiStore<N> {
         effects
     }
 
-    /// Postpones small commits of the data, unless some work needs them.
+    /// Lets a server's [`CommitPace`] decide when the data is committed and synced.
     pub fn commit_lazily(&mut self) {
-        self.writes.lazy = true;
+        self.writes.pace = Some(CommitPace::default());
+    }
+
+    /// Reports a server's measurement of a commit. Call this before [`MultiStore::kv_written`].
+    pub fn kv_measured(&mut self, cost: CommitCost) {
+        self.writes.pace.iter_mut().for_each(|pace| pace.learn(cost));
     }
 
     /// Returns true if the driver should delay new entries until the next commit of the data.
     pub fn is_behind(&self) -> bool {
-        self.resting.is_behind(&self.data)
+        self.writes.pace.as_ref().is_some_and(|pace| pace.is_behind(&self.data))
     }
 
     fn pipeline(&mut self) -> Pipeline<'_, Changed, Job, Effect> {
         let Self { writes, data, resting, outbox, now, .. } = self;
-        let round::Writes { writing, committing, unsynced, lazy, .. } = writes;
-        Pipeline { writing, data, resting, committing, unsynced, outbox, lazy: *lazy, now: *now }
+        let round::Writes { writing, committing, unsynced, pace, .. } = writes;
+        let pace = pace.as_mut();
+        Pipeline { writing, data, resting, committing, unsynced, outbox, pace, now: *now }
     }
 
     fn new_life(&mut self) -> u64 {

@@ -26,7 +26,7 @@ use raftkv::log_store::{LogBatch, LogOp};
 use raftkv::observer::PeerView;
 use raftkv::peer::GcLimits;
 use raftkv::peer_storage::INIT_TERM;
-use raftkv::pipeline::{LogWrites, ReadyId, Unsynced};
+use raftkv::pipeline::{CommitPace, LogWrites, ReadyId, Unsynced};
 use raftkv::store::limits::GATHERED_BYTES;
 use raftkv::{Life, RegionId, Result};
 
@@ -46,8 +46,8 @@ pub(super) struct Writes {
     pub syncing: Vec<(RegionId, Life, Index)>,
     /// The bytes that were committed to the data but not synced (R5).
     pub unsynced: Unsynced,
-    /// Whether a small commit waits for the next tick, unless a reader needs it.
-    pub lazy: bool,
+    /// A server's choice of when to commit and sync.
+    pub pace: Option<CommitPace>,
 }
 
 impl Writes {
@@ -58,7 +58,7 @@ impl Writes {
             committing: None,
             syncing: Vec::new(),
             unsynced: Unsynced::new(config.store_id, config.flush_every, config.flush_bytes),
-            lazy: false,
+            pace: None,
         }
     }
 }
@@ -91,7 +91,7 @@ impl<N: MembershipNode> MultiStore<N> {
             // asleep or the process is suspended.
             replica.set_now(self.now, self.config.tick);
             let more = replica.peer.handle_ready(&mut self.round)?;
-            self.resting.needed |= replica.peer.has_readers();
+            self.resting.has_reader |= replica.peer.has_readers();
             if let Some(ready) = self.round.ready.take() {
                 self.writes.readys.push((region, replica.life, ready));
             }
@@ -169,7 +169,7 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Lets the next round commit the data, as if a reader waited for it.
     pub fn commit_early(&mut self) {
-        self.resting.needed = true;
+        self.resting.has_reader = true;
     }
 
     /// Makes the next commit a synced one. An empty batch is never committed, so one region adds

@@ -34,6 +34,10 @@ use crate::raftstore::{Effect, Job, JobDone, PeerReport, Store};
 /// Ticks between two updates of the counts, and between two checks of the invariants.
 const COUNTS_INTERVAL_TICKS: u64 = 10;
 
+/// The free space that a store needs for large commits and rare syncs, in bytes. Two such commits
+/// may be under way when the disk is measured, and each of their keys may copy a page.
+const MIN_BYTES_FOR_BULK: u64 = 1 << 30;
+
 /// The inputs that only a store with many regions has.
 #[derive(Debug)]
 pub enum Order {
@@ -187,6 +191,7 @@ impl Driver {
     fn tick_space(&mut self) {
         self.space.check(self.store.peers().map(|(_, peer)| peer.log_bytes()).sum());
         let room = self.space.room;
+        self.store.set_space_scarce(room.is_tight || room.bytes_above_margin < MIN_BYTES_FOR_BULK);
         let is_scanning = room.is_tight && self.store.is_scanning();
         let has_reader = is_scanning || self.space.is_counting();
         if std::mem::replace(&mut self.had_reader, has_reader) && !has_reader {
@@ -368,7 +373,10 @@ impl Driven for Driver {
         self.executor.done(&done)?;
         match done {
             Done::Log(result) => self.store.log_written(result?),
-            Done::Kv(result) => result.and_then(|()| self.store.kv_written()),
+            Done::Kv(result) => {
+                self.store.kv_measured(result?);
+                self.store.kv_written()
+            }
             Done::Job(done) => self.store.job_done(done),
         }
     }
