@@ -22,11 +22,13 @@ use super::etcd::Etcd;
 use super::measure::{TURN, Turn, median};
 use crate::common::{Cluster, numbers, wanted};
 
-/// The order matters: `put-get-new` spreads its keys over the data that `load` has written.
-const LOADS: &str = "put,get,transfer,transfer-1pc,put-get,scan,load,put-get-new";
+const LOADS: &str = "put,get,transfer,transfer-1pc,put-get,scan,put-get-new";
+
+/// The data over which `put-get-new` spreads its keys.
+const LOADED_DATA: [(&str, u64); 3] = [("clients", 16), ("size", 1_000), ("mb", 100)];
 
 /// A system's name in the Go program, and its addresses.
-type System<'a> = [&'a str; 2];
+pub type System<'a> = [&'a str; 2];
 
 /// Builds a package with Go's usual optimizations, and returns the path of its program. Returns
 /// `None` if Go is missing or fails, and says so.
@@ -46,9 +48,14 @@ pub fn go_build(package: &str, name: &str) -> Option<PathBuf> {
 }
 
 /// Runs the Go program, and returns its output.
-fn load(program: &Path, [name, addresses]: System, load: &str, flags: &[String]) -> Vec<u8> {
-    let size = format!("-size={}", numbers::<u64>("CLIENTS_SIZE", "256")[0]);
-    let output = Command::new(program).arg(size).args(flags).args([name, load, addresses]).output();
+pub fn run_load(
+    program: &Path,
+    [name, addresses]: System,
+    load: &str,
+    flags: &[(&str, u64)],
+) -> Vec<u8> {
+    let flags = flags.iter().map(|(flag, number)| format!("-{flag}={number}"));
+    let output = Command::new(program).args(flags).args([name, load, addresses]).output();
     let output = output.expect("it was just built");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     output.stdout
@@ -66,19 +73,25 @@ pub async fn run() {
     let Some(etcd) = Etcd::start().await else { return };
     let (cluster, members) = (Cluster::of(3, "error").await, etcd.addresses.join(","));
     let systems = [["tinykv", &cluster.pd_addr], ["etcd", &members]];
+    let size = ("size", numbers("CLIENTS_SIZE", "256")[0]);
     for system in systems {
-        load(&program, system, "fill", &[]);
+        run_load(&program, system, "fill", &[size]);
     }
     let rounds: u64 = numbers("CLIENTS_ROUNDS", "5")[0];
     println!("\nthe official Go clients, beside {}", etcd.version);
     println!("medians of {rounds} turns of {TURN:?} each; times in ms");
     println!("load          clients  who       per s     p50     p99  conflicts/s   ratio");
     for kind in wanted("CLIENTS_LOADS", LOADS) {
+        if kind == "put-get-new" {
+            for system in systems {
+                run_load(&program, system, "load", &LOADED_DATA);
+            }
+        }
         for clients in numbers::<u64>("CLIENTS_CLIENTS", "1,16,64") {
             let round = |seed| {
-                let flags = [("clients", clients), ("seconds", TURN.as_secs()), ("seed", seed)];
-                let flags = flags.map(|(flag, number)| format!("-{flag}={number}"));
-                systems.map(|system| turn_of(&load(&program, system, &kind, &flags)))
+                let flags =
+                    [("clients", clients), ("seconds", TURN.as_secs()), ("seed", seed), size];
+                systems.map(|system| turn_of(&run_load(&program, system, &kind, &flags)))
             };
             let turns: Vec<[Turn; 2]> = (0..rounds).map(round).collect();
             for (n, [who, _]) in systems.into_iter().enumerate() {

@@ -6,6 +6,7 @@ mod cluster;
 mod engine;
 mod etcd;
 mod etcd_bank;
+mod loading;
 mod measure;
 mod processor;
 mod regions;
@@ -26,7 +27,10 @@ pub fn run(part: &str) {
         "regions" => run_if_measuring(regions::run()),
         "txn" => run_if_measuring(txn::run()),
         "clients" => run_if_measuring(clients::run()),
+        "loading" => run_if_measuring(loading::run()),
         "engine" => engine::run(),
-        other => panic!("RIVALS_PARTS: `{other}` is not cluster, regions, txn, clients or engine"),
+        other => panic!(
+            "RIVALS_PARTS: `{other}` is not cluster, regions, txn, clients, loading or engine"
+        ),
     }
 }

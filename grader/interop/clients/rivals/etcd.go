@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -16,6 +17,27 @@ type etcd struct {
 func newEtcd(members []string) (system, error) {
 	client, err := clientv3.New(clientv3.Config{Endpoints: members})
 	return etcd{client}, err
+}
+
+// newEtcdLeader sends all calls to the leader, which is etcd's best case for large writes.
+func newEtcdLeader(members []string) (system, error) {
+	client, err := clientv3.New(clientv3.Config{Endpoints: members})
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	for _, member := range members {
+		status, err := client.Status(ctx, member)
+		if err != nil {
+			return nil, err
+		}
+		if status.Leader == status.Header.MemberId {
+			return newEtcd([]string{member})
+		}
+	}
+	return nil, fmt.Errorf("none of %v leads", members)
 }
 
 func (e etcd) put(ctx context.Context, key string, value []byte) error {
@@ -38,6 +60,10 @@ func (e etcd) putAll(ctx context.Context, keys [][]byte, value []byte) error {
 	}
 	_, err := e.client.Txn(ctx).Then(puts...).Commit()
 	return err
+}
+
+func (e etcd) commitAll(ctx context.Context, keys [][]byte, value []byte) error {
+	return e.putAll(ctx, keys, value)
 }
 
 func (e etcd) scan(ctx context.Context, start, end string) (int, error) {

@@ -2,7 +2,7 @@
 // with its default settings. It prints the rate and the latencies as JSON. The bench `rivals`
 // starts the servers and runs it in turns.
 //
-// Usage: rivals [-clients N] [-seconds N] [-seed N] [-size N] tinykv|etcd LOAD ADDRESS[,...]
+// Usage: rivals [-clients N] [-mb N] [-seconds N] [-seed N] [-size N] tinykv|etcd LOAD ADDRESS[,...]
 //
 // The loads:
 //
@@ -10,10 +10,17 @@
 //	put, get      write or read one of 1,000 keys, with values of -size bytes
 //	put-get       writes one of these keys, and then reads it
 //	scan          reads 100 of them in order
-//	load          writes a batch of 100 new random keys, with values of 1,000 bytes
 //	put-get-new   writes a new random key among those of `load`, and then reads it
 //	transfer      moves money between two of 1,000 accounts, and starts again after a conflict
 //	transfer-1pc  does the same with one-phase commit; etcd has only one kind of commit
+//
+// These loads write -mb megabytes in batches of 100 keys, and ignore -seconds:
+//
+//	load          writes random keys
+//	load-rising   writes the same keys in their order
+//	load-txn      writes each batch in a transaction; in etcd, every batch is one
+//	load-read     works like `load`, beside a client that reads the new keys
+//	overwrite     writes a quarter of the keys of `load` again
 //
 // Any error ends the run, and so does a wrong total of the accounts.
 package main
@@ -49,6 +56,8 @@ type system interface {
 	put(ctx context.Context, key string, value []byte) error
 	get(ctx context.Context, key string) ([]byte, error)
 	putAll(ctx context.Context, keys [][]byte, value []byte) error
+	// commitAll works like putAll, in one transaction.
+	commitAll(ctx context.Context, keys [][]byte, value []byte) error
 	// scan reads the pairs of a range, and returns their number.
 	scan(ctx context.Context, start, end string) (int, error)
 	// open sets the balance of an account.
@@ -82,6 +91,8 @@ type result struct {
 	P99       float64 `json:"p99"`
 	// The number of conflicts per second.
 	Conflicts float64 `json:"conflicts"`
+	// The longest wait of the reader in `load-read`.
+	LongestRead float64 `json:"longest_read"`
 }
 
 type run struct {
@@ -89,16 +100,17 @@ type run struct {
 	load      string
 	clients   int
 	duration  time.Duration
+	megabytes int
 	seed      uint64
 	conflicts atomic.Int64
 }
 
 var value []byte
-var longValue = bytes.Repeat([]byte("v"), 1000)
 
 func main() {
 	var r run
 	flag.IntVar(&r.clients, "clients", 1, "the number of concurrent clients")
+	flag.IntVar(&r.megabytes, "mb", 200, "the size of all loaded values, in MB")
 	flag.Uint64Var(&r.seed, "seed", 1, "the seed for the choice of keys")
 	seconds := flag.Int("seconds", 2, "how long to measure")
 	size := flag.Uint("size", 256, "the length of the values, in bytes; `fill` needs the same")
@@ -106,18 +118,27 @@ func main() {
 	value = bytes.Repeat([]byte("v"), int(*size))
 	connect := map[string]func([]string) (system, error){"tinykv": newTinyKV, "etcd": newEtcd}[flag.Arg(0)]
 	if flag.NArg() != 3 || connect == nil {
-		fmt.Fprintln(os.Stderr, "Usage: rivals [-clients N] [-seconds N] [-seed N] [-size N] tinykv|etcd LOAD ADDRESS[,...]")
+		fmt.Fprintln(os.Stderr, "Usage: rivals [-clients N] [-mb N] [-seconds N] [-seed N] [-size N] tinykv|etcd LOAD ADDRESS[,...]")
 		os.Exit(2)
 	}
 	r.load, r.duration = flag.Arg(1), time.Duration(*seconds)*time.Second
+	if r.isLoading() {
+		r.duration = maxLoadingTime
+		if flag.Arg(0) == "etcd" {
+			connect = newEtcdLeader
+		}
+	}
 	// A server that hangs must not hang the bench.
 	ctx, cancel := context.WithTimeout(context.Background(), r.duration+time.Minute)
 	defer cancel()
 	var err error
 	if r.system, err = connect(strings.Split(flag.Arg(2), ",")); err == nil {
-		if r.load == "fill" {
+		switch {
+		case r.load == "fill":
 			err = r.fill(ctx)
-		} else {
+		case r.isLoading():
+			err = r.measureLoading(ctx)
+		default:
 			err = r.measure(ctx)
 		}
 	}
@@ -172,13 +193,17 @@ func (r *run) measure(ctx context.Context) error {
 	if len(all) == 0 {
 		return fmt.Errorf("no operation ended within %v", r.duration)
 	}
-	percentile := func(n int) float64 { return all[len(all)*n/100].Seconds() * 1000 }
 	return json.NewEncoder(os.Stdout).Encode(result{
 		PerSecond: float64(len(all)) / r.duration.Seconds(),
-		P50:       percentile(50),
-		P99:       percentile(99),
+		P50:       percentile(all, 50),
+		P99:       percentile(all, 99),
 		Conflicts: float64(r.conflicts.Load()) / r.duration.Seconds(),
 	})
+}
+
+// percentile returns the nth percentile of sorted times, in milliseconds.
+func percentile(sorted []time.Duration, n int) float64 {
+	return sorted[len(sorted)*n/100].Seconds() * 1000
 }
 
 // operation executes one operation of the load, and returns the number of its conflicts.
@@ -186,12 +211,6 @@ func (r *run) operation(ctx context.Context, dice *rand.Rand) (int64, error) {
 	switch r.load {
 	case "put":
 		return 0, r.system.put(ctx, key(dice.IntN(keys)), value)
-	case "load":
-		batch := make([][]byte, batchKeys)
-		for n := range batch {
-			batch[n] = []byte(newKey())
-		}
-		return 0, r.system.putAll(ctx, batch, longValue)
 	case "scan":
 		first := dice.IntN(keys - batchKeys)
 		found, err := r.system.scan(ctx, key(first), key(first+batchKeys))
@@ -215,7 +234,7 @@ func (r *run) operation(ctx context.Context, dice *rand.Rand) (int64, error) {
 			}
 		}
 	}
-	return 0, fmt.Errorf("%q is not fill, put, get, put-get, scan, load, put-get-new, transfer or transfer-1pc", r.load)
+	return 0, fmt.Errorf("%q is not a load: main.go lists them", r.load)
 }
 
 // get reads a key, and checks its value.

@@ -47,20 +47,26 @@ func (t tinyKV) putAll(ctx context.Context, keys [][]byte, value []byte) error {
 	return t.raw.BatchPut(ctx, keys, slices.Repeat([][]byte{value}, len(keys)))
 }
 
+func (t tinyKV) commitAll(ctx context.Context, keys [][]byte, value []byte) error {
+	txn, err := t.txn.Begin()
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		if err := txn.Set(key, value); err != nil {
+			return err
+		}
+	}
+	return txn.Commit(ctx)
+}
+
 func (t tinyKV) scan(ctx context.Context, start, end string) (int, error) {
 	found, _, err := t.raw.Scan(ctx, []byte(start), []byte(end), batchKeys)
 	return len(found), err
 }
 
 func (t tinyKV) open(ctx context.Context, account string, balance []byte) error {
-	txn, err := t.txn.Begin()
-	if err != nil {
-		return err
-	}
-	if err := txn.Set([]byte(account), balance); err != nil {
-		return err
-	}
-	return txn.Commit(ctx)
+	return t.commitAll(ctx, [][]byte{[]byte(account)}, balance)
 }
 
 func (t tinyKV) transfer(ctx context.Context, from, to string, onePhase bool) (bool, error) {
