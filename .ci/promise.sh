@@ -106,6 +106,9 @@ upgrade() { # Solves the starter of a release, and upgrades it with that release
     fi
     # The solutions of 0.1.0 first need the renames in the changelog.
     [ "$1" != b1f549f ] || return 0
+    # The changelog gives this step to students of 0.1.7.
+    sed -i 's/replica_is_member(region, replica.me.id)/region.peers.iter().any(|peer| peer.id == replica.me.id)/' \
+        project3-multiraft/src/raftstore/snapshots.rs
     cargo check --quiet --locked --all-targets --keep-going --message-format short 2>&1 | sed '/: warning: /d'
     if [ "$1" = "$last" ] || [ "${PROMISE_GRADE:-}" = all ]; then cargo --quiet grade --no-fail-fast; fi
 }

@@ -196,7 +196,7 @@ class Bank:
     def transfer(self, mode):
         """Runs the bench once. During a fault it may fail, but it must not find wrong data."""
         done = self.bench("--skip-load", "--seed", str(random.getrandbits(32)), *MODES[mode])
-        for wrong in ["the bank is wrong", "is not an account", "panicked"]:
+        for wrong in ["the bank is wrong", "accounts are missing", "is not an account", "panicked"]:
             expect(wrong not in done.stdout, done.stdout)
         if done.returncode == 0:
             operations = json.loads(done.stdout.splitlines()[-1])["operations"]

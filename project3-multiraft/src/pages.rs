@@ -20,7 +20,7 @@ use prometheus::core::Collector as _;
 use prometheus::{IntGauge, Registry, TextEncoder};
 use standalone::Error;
 use standalone::server::net::Socket;
-use standalone::server::{Stop, expiry};
+use standalone::server::{CancellationToken, expiry};
 use tokio::net::TcpListener;
 
 /// The listening socket of the status pages.
@@ -44,11 +44,13 @@ impl Pages {
     }
 
     /// Serves `router` until `stop`.
-    pub(crate) async fn serve(self, mut router: Router, stop: Stop) {
+    pub(crate) async fn serve(self, mut router: Router, stop: CancellationToken) {
         if self.addr().is_ok_and(|addr| addr.ip().is_loopback()) {
             router = router.layer(from_fn_with_state(self.host_name.clone(), no_foreign_name));
         }
-        if let Err(error) = axum::serve(self, router).with_graceful_shutdown(stop.stopped()).await {
+        if let Err(error) =
+            axum::serve(self, router).with_graceful_shutdown(stop.cancelled_owned()).await
+        {
             tracing::error!(%error, "the status pages have stopped");
         }
     }

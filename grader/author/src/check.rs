@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result};
 use grader::generate::bugs;
 use grader::grading::cargo_build;
+use grader::grading::carried;
 use grader::grading::grade::{Programs, long_forms, wanted};
 use grader::grading::report::progress::Progress;
 use grader::model::course::{Course, Stage};
@@ -23,7 +24,6 @@ use grader::model::suites::{self, Found};
 use grader::model::track;
 use grader::model::tree;
 use grader::model::workspace::{COURSE, Workspace};
-use grader::student::upgrade::carried;
 use sim_base::harness::former_names;
 
 use super::{quotations, steps, storms, traces};

@@ -73,8 +73,8 @@ fn copy_builds(clone: &Workspace, starter: &Workspace) -> Result<()> {
     let foreign = packages.into_iter().flatten().filter(|package| package.contains_key("source"));
     let wanted = BTreeSet::from_iter(foreign.filter_map(|p| p["name"].as_str()).chain(GRADER));
 
-    // Each build of a package has a hash, and a folder `NAME-HASH` or `NAME/HASH`. The paths of all
-    // its files contain that hash.
+    // Each build of a package has a hash, and a folder `NAME/HASH`. Wine's older cargo names it
+    // `NAME-HASH`. The paths of all its files contain that hash.
     let mut files = Vec::new();
     list(&from, Path::new(""), &mut files)?;
     let hashes: BTreeSet<&str> = files

@@ -23,9 +23,9 @@ use grader::grading::run::Job;
 use grader::grading::verdict::{Outcome, Status};
 use grader::model::course::{Course, Stage};
 use grader::model::holes::Holes;
+use grader::model::plural::count;
 use grader::model::tree;
 use grader::model::workspace::Workspace;
-use grader::student::list::count;
 use serde::{Deserialize, Serialize};
 
 use crate::ladder::{CUT, gated_copy};

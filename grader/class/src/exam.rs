@@ -29,7 +29,7 @@ use anyhow::{Context, Result, bail};
 use clap::Parser;
 use grader::cli::say;
 use grader::grading::report::paint::Paint;
-use grader::model::given::some;
+use grader::model::given::abbreviate;
 use grader::model::workspace::Workspace;
 
 use crate::folders::is_taken;
@@ -235,7 +235,7 @@ fn say_what_was_added(changes: &Changes, unlisted: &[Paper], new: &[Paper]) {
         say(&format!("{sentence}.\n"));
     }
     if !unlisted.is_empty() {
-        say(&format!("Kept, although not in this roster: {}\n", some(&labels(unlisted))));
+        say(&format!("Kept, although not in this roster: {}\n", abbreviate(&labels(unlisted))));
     }
     if !new.is_empty() {
         say(&format!("New sheets: {}\n", labels(new).join("; ")));

@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 use grader::model::base::{BASE, Base};
 use grader::model::checkpoint::{Solved, name_stages};
 use grader::model::course::{Course, Stage};
-use grader::model::given::{self, Given, some};
+use grader::model::given::{self, Given, abbreviate};
 use grader::model::handed_in::{HandedIn, Release};
 use grader::model::tree::{self, Files};
 use grader::model::workspace::{COURSE, Workspace};
@@ -165,7 +165,7 @@ impl Intake {
         if !earlier.is_empty() {
             found.flags.push(format!(
                 "it lacks earlier work that the graded stages build on: {}. The unsolved starter's version was used, which costs points; please hand in the `src` folders of all projects",
-                some(&earlier)
+                abbreviate(&earlier)
             ));
         }
         for (package, folder, holes) in &self.graded {
@@ -179,7 +179,7 @@ impl Intake {
             } else if !tasks.is_empty() {
                 found.flags.push(format!(
                     "a file with holes is missing: {}. The starter's version was used",
-                    some(&tasks)
+                    abbreviate(&tasks)
                 ));
             } else if ours.filter(is_missing).any(|path| !path.ends_with("/hole.rs")) {
                 found.notes.push(format!("the missing files of {folder} come from the starter"));

@@ -25,7 +25,7 @@ mod streams;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use grader::model::given::some;
+use grader::model::given::abbreviate;
 use grader::model::tree::Files;
 
 pub(crate) use layout::{Layout, Unpacked};
@@ -83,7 +83,7 @@ pub(crate) fn read_parts(parts: &[Part], layout: &Layout) -> Result<Unpacked, St
         let verb = if scan.closed.len() == 1 { "was" } else { "were" };
         found.flags.push(format!(
             "{} {verb} not opened; check that the other files are the latest work",
-            some(&scan.closed)
+            abbreviate(&scan.closed)
         ));
     }
     Ok(found)

@@ -21,7 +21,7 @@ mod project2;
 #[allow(dead_code, reason = "a game needs only one of the subjects")]
 #[path = "../../../project4-txn/tests/adapters"]
 mod project4 {
-    mod elsewhere;
+    mod other_regions;
     pub mod subject;
     mod time;
     mod tricky;

@@ -5,7 +5,7 @@
 mod cause;
 #[path = "../../../project4-txn/tests/adapters"]
 mod project4 {
-    mod elsewhere;
+    mod other_regions;
     pub mod subject;
     #[allow(dead_code, reason = "only the tests of project 4 set the clock")]
     mod time;

@@ -17,6 +17,7 @@ use std::time::Instant;
 
 use anyhow::{Context as _, Result};
 
+use crate::grading::carried::Carried;
 use crate::grading::determinism::{self, Earlier};
 use crate::grading::early::{PATIENCE, Topic};
 use crate::grading::finishes::Finishes;
@@ -33,9 +34,8 @@ use crate::grading::verdict::Status;
 use crate::grading::{failures, lint, results};
 use crate::model::course::{Course, Stage, Test};
 use crate::model::holes::Holes;
+use crate::model::plural::count;
 use crate::model::workspace::Workspace;
-use crate::student::list::count;
-use crate::student::upgrade::carried::Carried;
 
 /// A run, with the choice of the stage to explain.
 pub struct Focused {

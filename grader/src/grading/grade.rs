@@ -19,6 +19,7 @@ use sim_base::harness::former_names;
 
 use crate::grading::builds::Builds;
 use crate::grading::cargo_build::{Built, Wanted};
+use crate::grading::carried::Carried;
 use crate::grading::early::Topic;
 use crate::grading::failures;
 use crate::grading::finishes::Finishes;
@@ -38,7 +39,6 @@ use crate::model::course::{Course, Stage, Test};
 use crate::model::holes::Holes;
 use crate::model::suggest::did_you_mean;
 use crate::model::workspace::Workspace;
-use crate::student::upgrade::carried::Carried;
 
 /// The options of a run.
 #[derive(Debug, Clone, Default)]

@@ -2,7 +2,7 @@
 //!
 //! [`cargo_build`] builds the programs. [`process`] runs one of them under [`limits`], and
 //! [`verdict`] interprets its output. [`run`] runs many at once, [`grade`] combines them into
-//! stages, and [`results`] stores them. [`watch`] repeats this after each change.
+//! stages, and [`results`] stores them. [`carried`] keeps the points of earlier releases.
 //!
 //! A student waits only for their own work: [`builds`] compiles a project when the run reaches it,
 //! and [`passes`] remembers the stages that need not run again. [`freshness`] guards both against
@@ -21,6 +21,7 @@
 mod build_progress;
 mod builds;
 pub mod cargo_build;
+pub mod carried;
 pub mod debugger;
 pub mod demo;
 pub(crate) mod determinism;
@@ -45,4 +46,3 @@ mod stage;
 pub mod verdict;
 pub mod view;
 pub mod viewer;
-pub mod watch;

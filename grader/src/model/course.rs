@@ -124,7 +124,7 @@ pub struct Test {
     #[serde(default = "one")]
     pub seeds: u64,
     /// The release that added the test, if solutions for an earlier release may fail it. Such
-    /// solutions keep the test's points: see [`carried`](crate::student::upgrade::carried).
+    /// solutions keep the test's points: see `grading::carried`.
     pub since: Option<String>,
     /// The full description for students who fail the test: why the rule matters, and a hint.
     #[serde(default)]

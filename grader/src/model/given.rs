@@ -198,7 +198,7 @@ pub(super) fn code(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Lists the first few names, and counts the others.
-pub fn some(names: &[impl AsRef<str>]) -> String {
+pub fn abbreviate(names: &[impl AsRef<str>]) -> String {
     let first: Vec<&str> = names.iter().take(NAMED).map(AsRef::as_ref).collect();
     match names.len() - first.len() {
         0 => first.join(", "),
@@ -207,5 +207,5 @@ pub fn some(names: &[impl AsRef<str>]) -> String {
 }
 
 fn sentence((kind, paths, effect): (&str, Vec<&str>, &str)) -> Option<String> {
-    (!paths.is_empty()).then(|| format!("{kind} was changed: {}. {effect}", some(&paths)))
+    (!paths.is_empty()).then(|| format!("{kind} was changed: {}. {effect}", abbreviate(&paths)))
 }

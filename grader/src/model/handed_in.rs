@@ -21,7 +21,7 @@ use std::path::Path;
 use anyhow::{Context, Result};
 
 use crate::model::base::{BASE, Base};
-use crate::model::given::{self, some};
+use crate::model::given::{self, abbreviate};
 use crate::model::releases::{self, Moves};
 use crate::model::tree::{self, Files};
 use crate::model::workspace::{COURSE, Workspace};
@@ -226,7 +226,7 @@ impl HandedIn {
         // An instructor may also correct the starter without changing its version.
         let conflicts = today.merge(&mut self.sources, record);
         if !conflicts.is_empty() {
-            let files = some(&conflicts);
+            let files = abbreviate(&conflicts);
             let doubt =
                 format!("{origin}, and {files} cannot be merged with course {ours}; {next}");
             merge.doubts.push(doubt);
@@ -242,7 +242,7 @@ pub fn encoding_note(paths: &[impl AsRef<str>]) -> Option<String> {
     (!paths.is_empty()).then(|| {
         format!(
             "not UTF-8 text, so some characters could not be read: {}; please save sources as UTF-8",
-            some(paths)
+            abbreviate(paths)
         )
     })
 }

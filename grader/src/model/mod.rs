@@ -36,6 +36,7 @@ pub mod manifest;
 pub mod markdown;
 pub mod markers;
 pub(crate) mod outline;
+pub mod plural;
 pub mod private_files;
 pub mod private_tests;
 pub mod releases;

@@ -7,6 +7,7 @@ use crate::grading::report::paint::Paint;
 use crate::grading::results::{Progress, Results};
 use crate::model::course::{Course, Hole, Stage};
 use crate::model::holes::{Holes, State};
+use crate::model::plural::count;
 use crate::model::steps::Step;
 use crate::model::track;
 
@@ -167,11 +168,6 @@ fn state(stage: &Stage, hole: &Hole, known: &Known<'_>, paint: Paint) -> String 
         text += &paint.dim(", solution shown");
     }
     text
-}
-
-/// Formats a number with its noun: `1 hole`, `2 holes`.
-pub fn count(number: usize, of: &str) -> String {
-    format!("{number} {of}{}", if number == 1 { "" } else { "s" })
 }
 
 fn duration(minutes: u32) -> String {

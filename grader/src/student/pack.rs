@@ -19,11 +19,11 @@ use crate::grading::report::paint::Paint;
 use crate::model::base::{BASE, Base};
 use crate::model::checkpoint::{Solved, name_stages};
 use crate::model::course::Course;
-use crate::model::given::{self, some};
+use crate::model::given::{self, abbreviate};
+use crate::model::plural::count;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 use crate::model::{dependencies, included};
-use crate::student::list::count;
 
 /// Writes the archive to `out`. Returns the text for the student.
 ///
@@ -81,7 +81,7 @@ pub fn pack(workspace: &Workspace, course: &Course, out: &Path) -> Result<String
     ensure!(
         uses.is_empty(),
         "your code will not compile in a class, which has only the course's dependencies: it uses {}\n{}",
-        some(&uses),
+        abbreviate(&uses),
         advice(
             "Remove that dependency, and pack again. ",
             "the files that do not compile would earn no points"
@@ -101,7 +101,7 @@ pub fn pack(workspace: &Workspace, course: &Course, out: &Path) -> Result<String
     if !ignored.is_empty() {
         text += &format!(
             "note: a class is graded without {}. It reads no build scripts, and included files only from `src`, with a name such as notes.md.\n",
-            some(&Vec::from_iter(ignored))
+            abbreviate(&Vec::from_iter(ignored))
         );
     }
     if let stages @ [_, ..] = &Solved::of(workspace)?.among(&course.stages)[..] {

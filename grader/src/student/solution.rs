@@ -21,9 +21,9 @@ use crate::model::checkpoint::Solved;
 use crate::model::course::{Course, Hole, Stage};
 use crate::model::holes::{Holes, Spot, State};
 use crate::model::markers;
+use crate::model::plural::count;
 use crate::model::tree;
 use crate::model::workspace::Workspace;
-use crate::student::list::count;
 
 /// The file in the scratch folder that records solutions shown early.
 const GIVEN_UP: &str = "given-up.json";

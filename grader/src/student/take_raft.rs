@@ -11,10 +11,10 @@ use crate::model::base::{BASE, Base};
 use crate::model::course::Course;
 use crate::model::cut::{self, Cut};
 use crate::model::markers;
+use crate::model::plural::count;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::{COURSE, Workspace};
 use crate::model::{given, holes, track};
-use crate::student::list::count;
 use crate::student::solved;
 
 /// Takes the solutions from `source`. Returns the message for the student.
@@ -63,7 +63,7 @@ pub(crate) fn take(workspace: &Workspace, source: &Workspace) -> Result<String> 
     let files = count(changed.len(), "file");
     let mut copies = String::new();
     if !replaced.is_empty() {
-        let files = given::some(&Vec::from_iter(replaced.keys()));
+        let files = given::abbreviate(&Vec::from_iter(replaced.keys()));
         let folder = solved::keep_copies(workspace, replaced, &mut changed);
         copies = format!("You had changed holes in {files}. Your versions are in {folder}.\n");
     }

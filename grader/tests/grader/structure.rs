@@ -13,7 +13,12 @@ fn course() -> Workspace {
 fn the_imports_of_the_grader_point_one_way() {
     let course = course();
     let below_cli = ["generate", "grading", "model", "student"].map(|folder| (folder, "cli"));
-    for (folder, above) in below_cli.into_iter().chain([("model", "generate")]) {
+    let below_student = ["grading", "model"].map(|folder| (folder, "student"));
+    for (folder, above) in below_cli
+        .into_iter()
+        .chain(below_student)
+        .chain([("model", "generate"), ("model", "grading")])
+    {
         for path in tree::rust_files(&course.root, &format!("grader/src/{folder}")).unwrap() {
             let text = course.read(&path).unwrap();
             assert!(!text.contains(&format!("crate::{above}")), "{path} uses `{above}`");

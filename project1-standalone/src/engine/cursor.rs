@@ -169,8 +169,7 @@ impl KeyCursor {
     }
 }
 
-/// Opens a range of a table. Returns `None` for an empty range, because redb panics on an inverted
-/// one.
+/// Opens a range of a table. Returns `None` for an empty range.
 fn open_range(table: &Table, start: &[u8], end: &[u8], with_end: bool) -> Result<Option<Inner>> {
     let range = if with_end {
         (start <= end).then(|| table.range_owned(start..=end))

@@ -102,7 +102,9 @@ fn write_one<'b>(
         Change::DeleteRange { range } if range.is_empty() => {}
         Change::DeleteRange { range } => {
             table.retain_in(&range.start[..]..&range.end[..], |_, old| {
-                long.iter_mut().for_each(|long| long.forget(old));
+                if let Some(long) = &mut long {
+                    long.forget(old);
+                }
                 false
             })?;
         }

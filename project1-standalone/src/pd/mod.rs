@@ -54,5 +54,5 @@ pub use query::query_region;
 pub use regions::{RegionReader, SoloRegions};
 pub use safe_points::{SafePoints, barrier, check_new_hold};
 #[cfg(feature = "server")]
-pub use service::{PdService, answer_queries};
+pub use service::{PdLeader, PdService, answer_queries};
 pub use tso::{Answer, Tso, WINDOW_MS};

@@ -1,11 +1,12 @@
 //! The gRPC service `pdpb.PD`, which combines a topology, a source of timestamps and a ledger.
 //!
-//! Most calls only return an answer of [`Cluster`](super::Cluster). There are two exceptions. A
+//! Most calls only return an answer of [`Cluster`]. There are two exceptions. A
 //! timestamp stream has one answer per request, in order. If an answer is impossible, the stream
 //! must *end*, because the client has no timeout for it. And the safe point of garbage collection
 //! never decreases, and never passes a hold.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use proto::pdpb::pd_server::Pd;
@@ -19,28 +20,34 @@ use proto::pdpb::{
     ScatterRegionResponse, Timestamp, TsoRequest, TsoResponse, UpdateGcSafePointRequest,
     UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
 };
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
+use tokio::time::timeout;
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::holds::{Hold, Holds};
 use super::ledger::Entry;
-use super::{Answer, Ledger, SafePoints, Topology, Tso};
+use super::{Answer, Cluster, Ledger, SafePoints, Topology, Tso};
 use crate::clock::Clock as _;
-use crate::server::{Stop, SystemClock};
+use crate::server::{CancellationToken, SystemClock};
 use crate::{Error, Result, Storage};
 
 /// The ledger's record of the holds.
 const HOLDS_RECORD: &str = "gc_holds";
 
+/// The longest time that a member waits to become the leader before it refuses a call.
+const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The service. Calls that only a real cluster needs answer UNIMPLEMENTED.
 pub struct PdService<T, S> {
-    inner: Arc<Inner<T, S>>,
-    stop: Stop,
+    topology: Arc<T>,
+    leader: watch::Receiver<Option<Arc<PdLeader<S>>>>,
 }
 
-struct Inner<T, S> {
-    topology: T,
+/// The numbers that only PD's leader may read and change.
+pub struct PdLeader<S> {
+    /// The end of this leadership, which also ends its streams.
+    stop: CancellationToken,
     ledger: Ledger<S>,
     // Each lock is held while its value is read, changed and saved, so that no request sees an
     // unsaved state. Under load, `tso` is saved about every three seconds.
@@ -62,33 +69,54 @@ impl Gc {
 }
 
 impl<T: Topology, S: Storage> PdService<T, S> {
-    /// Creates the service, which continues with the numbers in the ledger. Timestamp streams end
-    /// with `stop`.
-    pub async fn new(topology: T, ledger: Ledger<S>, stop: Stop) -> Result<Self> {
-        let tso = Mutex::new(Tso::new(ledger.load(Entry::TsoBound).await?));
-        let safe_point = ledger.load(Entry::GcSafePoint).await?;
-        let txn_safe_point = ledger.load(Entry::TxnSafePoint).await?;
-        let holds = ledger.load_bytes(HOLDS_RECORD).await?.unwrap_or_default();
-        let gc = Mutex::new(Gc { safe_point, txn_safe_point, holds: Holds::parse(&holds)? });
-        Ok(PdService { inner: Arc::new(Inner { topology, ledger, tso, gc }), stop })
+    /// Creates the service of a PD that always leads; see [`PdLeader::load`].
+    pub async fn new(topology: T, ledger: Ledger<S>, stop: CancellationToken) -> Result<Self> {
+        let (_, leader) = watch::channel(Some(Arc::new(PdLeader::load(ledger, stop).await?)));
+        Ok(Self::of_member(topology, leader))
+    }
+
+    /// Creates the service of one of several members. `leader` has a value while this member leads.
+    pub fn of_member(topology: T, leader: watch::Receiver<Option<Arc<PdLeader<S>>>>) -> Self {
+        PdService { topology: Arc::new(topology), leader }
     }
 
     /// Issues a timestamp, for a store in the same process.
     pub async fn new_timestamp(&self) -> Result<u64, Status> {
-        let Timestamp { physical, logical, .. } = self.inner.timestamps(1).await?;
+        let Timestamp { physical, logical, .. } = self.leader().await?.timestamps(1).await?;
         Ok((physical.cast_unsigned() << 18) + logical.cast_unsigned())
+    }
+
+    async fn leader(&self) -> Result<Arc<PdLeader<S>>, Status> {
+        let mut leader = self.leader.clone();
+        let found = timeout(LEADER_WAIT_TIMEOUT, leader.wait_for(Option::is_some)).await;
+        found.ok().and_then(|found| found.ok()?.clone()).ok_or_else(|| {
+            Status::unavailable("this member does not lead PD: call GetMembers for its leader")
+        })
     }
 }
 
 impl<T, S> Clone for PdService<T, S> {
     fn clone(&self) -> Self {
-        PdService { inner: self.inner.clone(), stop: self.stop.clone() }
+        PdService { topology: self.topology.clone(), leader: self.leader.clone() }
     }
 }
 
-impl<T: Topology, S: Storage> Inner<T, S> {
-    async fn answer_tso(&self, request: TsoRequest) -> Result<TsoResponse, Status> {
-        let cluster = self.topology.cluster().await;
+impl<S: Storage> PdLeader<S> {
+    /// Continues with the numbers in the ledger. Timestamp streams end with `stop`.
+    pub async fn load(ledger: Ledger<S>, stop: CancellationToken) -> Result<Self> {
+        let tso = Mutex::new(Tso::new(ledger.load(Entry::TsoBound).await?));
+        let safe_point = ledger.load(Entry::GcSafePoint).await?;
+        let txn_safe_point = ledger.load(Entry::TxnSafePoint).await?;
+        let holds = ledger.load_bytes(HOLDS_RECORD).await?.unwrap_or_default();
+        let gc = Mutex::new(Gc { safe_point, txn_safe_point, holds: Holds::parse(&holds)? });
+        Ok(PdLeader { stop, ledger, tso, gc })
+    }
+
+    async fn answer_tso(
+        &self,
+        cluster: &Cluster,
+        request: TsoRequest,
+    ) -> Result<TsoResponse, Status> {
         let checked = cluster.check(request.header.as_ref());
         // Clients ignore the header of this answer, but they notice the end of the stream.
         checked.map_err(|error| Status::failed_precondition(error.message))?;
@@ -199,10 +227,10 @@ type Answered<R> = Result<Response<R>, Status>;
 /// Answers each item of a QueryRegion stream, in order. The stream ends with `stop`.
 pub fn answer_queries<F: Future<Output = Result<QueryRegionResponse, Status>> + Send + 'static>(
     queries: Streaming<QueryRegionRequest>,
-    stop: Stop,
+    stop: CancellationToken,
     answer: impl FnMut(QueryRegionRequest) -> F + Send + 'static,
 ) -> BoxStream<QueryRegionResponse> {
-    Box::pin(queries.and_then(answer).take_until(stop.stopped()))
+    Box::pin(queries.and_then(answer).take_until(stop.cancelled_owned()))
 }
 
 #[tonic::async_trait]
@@ -211,28 +239,31 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         &self,
         request: Request<Streaming<TsoRequest>>,
     ) -> Answered<BoxStream<TsoResponse>> {
-        let start = (request.into_inner(), self.inner.clone());
-        let answers = stream::try_unfold(start, async |(mut requests, inner)| {
+        let leader = self.leader().await?;
+        let end = leader.stop.clone().cancelled_owned();
+        let start = (request.into_inner(), self.topology.clone(), leader);
+        let answers = stream::try_unfold(start, async |(mut requests, topology, leader)| {
             let Some(request) = requests.message().await? else { return Ok(None) };
-            Ok(Some((inner.answer_tso(request).await?, (requests, inner))))
+            let answer = leader.answer_tso(&*topology.cluster().await, request).await?;
+            Ok(Some((answer, (requests, topology, leader))))
         });
-        Ok(Response::new(Box::pin(answers.take_until(self.stop.clone().stopped()))))
+        Ok(Response::new(Box::pin(answers.take_until(end))))
     }
 
     async fn get_members(&self, _: Request<GetMembersRequest>) -> Answered<GetMembersResponse> {
-        Ok(Response::new(self.inner.topology.cluster().await.get_members()))
+        Ok(Response::new(self.topology.cluster().await.get_members()))
     }
 
     async fn is_bootstrapped(
         &self,
         request: Request<IsBootstrappedRequest>,
     ) -> Answered<IsBootstrappedResponse> {
-        let cluster = self.inner.topology.cluster().await;
+        let cluster = self.topology.cluster().await;
         Ok(Response::new(cluster.is_bootstrapped(request.get_ref())))
     }
 
     async fn get_region(&self, request: Request<GetRegionRequest>) -> Answered<GetRegionResponse> {
-        let cluster = self.inner.topology.cluster().await;
+        let cluster = self.topology.cluster().await;
         Ok(Response::new(cluster.get_region(request.get_ref())))
     }
 
@@ -240,7 +271,7 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         &self,
         request: Request<GetRegionRequest>,
     ) -> Answered<GetRegionResponse> {
-        let cluster = self.inner.topology.cluster().await;
+        let cluster = self.topology.cluster().await;
         Ok(Response::new(cluster.get_prev_region(request.get_ref())))
     }
 
@@ -248,7 +279,7 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         &self,
         request: Request<GetRegionByIdRequest>,
     ) -> Answered<GetRegionResponse> {
-        let cluster = self.inner.topology.cluster().await;
+        let cluster = self.topology.cluster().await;
         Ok(Response::new(cluster.get_region_by_id(request.get_ref())))
     }
 
@@ -256,10 +287,10 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         &self,
         request: Request<Streaming<QueryRegionRequest>>,
     ) -> Answered<BoxStream<QueryRegionResponse>> {
-        let inner = self.inner.clone();
-        Ok(Response::new(answer_queries(request.into_inner(), self.stop.clone(), move |query| {
-            let inner = inner.clone();
-            async move { Ok(inner.topology.cluster().await.query_region(&query)) }
+        let (topology, stop) = (self.topology.clone(), self.leader().await?.stop.clone());
+        Ok(Response::new(answer_queries(request.into_inner(), stop, move |query| {
+            let topology = topology.clone();
+            async move { Ok(topology.cluster().await.query_region(&query)) }
         })))
     }
 
@@ -267,12 +298,12 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         &self,
         request: Request<ScanRegionsRequest>,
     ) -> Answered<ScanRegionsResponse> {
-        let cluster = self.inner.topology.cluster().await;
+        let cluster = self.topology.cluster().await;
         Ok(Response::new(cluster.scan_regions(request.get_ref())))
     }
 
     async fn get_store(&self, request: Request<GetStoreRequest>) -> Answered<GetStoreResponse> {
-        let cluster = self.inner.topology.cluster().await;
+        let cluster = self.topology.cluster().await;
         Ok(Response::new(cluster.get_store(request.get_ref())))
     }
 
@@ -280,7 +311,7 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         &self,
         request: Request<GetAllStoresRequest>,
     ) -> Answered<GetAllStoresResponse> {
-        let cluster = self.inner.topology.cluster().await;
+        let cluster = self.topology.cluster().await;
         Ok(Response::new(cluster.get_all_stores(request.get_ref())))
     }
 
@@ -288,9 +319,10 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         &self,
         request: Request<GetGcStateRequest>,
     ) -> Answered<GetGcStateResponse> {
-        let (request, cluster) = (request.into_inner(), self.inner.topology.cluster().await);
+        let leader = self.leader().await?;
+        let (request, cluster) = (request.into_inner(), self.topology.cluster().await);
         let checked = cluster.check(request.header.as_ref());
-        let gc = self.inner.gc.lock().await;
+        let gc = leader.gc.lock().await;
         let holds = gc.holds.barriers(SystemClock.now());
         let state = checked.and_then(|()| gc.safe_points().state(&request, holds));
         let header = cluster.header(state.as_ref().err().cloned());
@@ -301,14 +333,15 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         &self,
         request: Request<AdvanceTxnSafePointRequest>,
     ) -> Answered<AdvanceTxnSafePointResponse> {
-        let (request, cluster) = (request.into_inner(), self.inner.topology.cluster().await);
+        let leader = self.leader().await?;
+        let (request, cluster) = (request.into_inner(), self.topology.cluster().await);
         let checked = cluster.check(request.header.as_ref());
-        let checked = checked.and(self.inner.not_yet(request.target).await.map_or(Ok(()), Err));
-        let mut gc = self.inner.gc.lock().await;
+        let checked = checked.and(leader.not_yet(request.target).await.map_or(Ok(()), Err));
+        let mut gc = leader.gc.lock().await;
         let holds = gc.holds.barriers(SystemClock.now());
         let next = checked.and_then(|()| gc.safe_points().next_txn(&request, &holds));
         if let Ok(next) = &next {
-            let saved = self.inner.ledger.save(Entry::TxnSafePoint, next.new_txn_safe_point).await;
+            let saved = leader.ledger.save(Entry::TxnSafePoint, next.new_txn_safe_point).await;
             saved.map_err(|e| unavailable(&e))?;
             gc.txn_safe_point = next.new_txn_safe_point;
         }
@@ -320,12 +353,13 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         &self,
         request: Request<AdvanceGcSafePointRequest>,
     ) -> Answered<AdvanceGcSafePointResponse> {
-        let (request, cluster) = (request.into_inner(), self.inner.topology.cluster().await);
+        let leader = self.leader().await?;
+        let (request, cluster) = (request.into_inner(), self.topology.cluster().await);
         let checked = cluster.check(request.header.as_ref());
-        let mut gc = self.inner.gc.lock().await;
+        let mut gc = leader.gc.lock().await;
         let next = checked.and_then(|()| gc.safe_points().next_gc(&request));
         if let Ok(next) = &next {
-            let saved = self.inner.ledger.save(Entry::GcSafePoint, next.new_gc_safe_point).await;
+            let saved = leader.ledger.save(Entry::GcSafePoint, next.new_gc_safe_point).await;
             saved.map_err(|e| unavailable(&e))?;
             gc.safe_point = next.new_gc_safe_point;
         }
@@ -337,9 +371,10 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         &self,
         request: Request<GetGcSafePointRequest>,
     ) -> Answered<GetGcSafePointResponse> {
-        let cluster = self.inner.topology.cluster().await;
+        let leader = self.leader().await?;
+        let cluster = self.topology.cluster().await;
         let header = cluster.header(cluster.check(request.get_ref().header.as_ref()).err());
-        let safe_point = self.inner.gc.lock().await.safe_point;
+        let safe_point = leader.gc.lock().await.safe_point;
         Ok(Response::new(GetGcSafePointResponse { header, safe_point }))
     }
 
@@ -347,15 +382,16 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         &self,
         request: Request<UpdateGcSafePointRequest>,
     ) -> Answered<UpdateGcSafePointResponse> {
+        let leader = self.leader().await?;
         let request = request.into_inner();
-        let cluster = self.inner.topology.cluster().await;
+        let cluster = self.topology.cluster().await;
         let refused = cluster.check(request.header.as_ref()).err();
         let refused = match refused {
-            None => self.inner.not_yet(request.safe_point).await,
+            None => leader.not_yet(request.safe_point).await,
             refused => refused,
         };
         let wanted = if refused.is_none() { request.safe_point } else { 0 };
-        let new_safe_point = self.inner.raise_gc_safe_point(wanted).await?;
+        let new_safe_point = leader.raise_gc_safe_point(wanted).await?;
         let header = cluster.header(refused);
         Ok(Response::new(UpdateGcSafePointResponse { header, new_safe_point }))
     }
@@ -364,10 +400,11 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         &self,
         request: Request<UpdateServiceGcSafePointRequest>,
     ) -> Answered<UpdateServiceGcSafePointResponse> {
-        let cluster = self.inner.topology.cluster().await;
+        let leader = self.leader().await?;
+        let cluster = self.topology.cluster().await;
         let refused = cluster.check(request.get_ref().header.as_ref()).err();
         let response = match refused {
-            None => self.inner.hold_gc_safe_point(request.get_ref()).await?,
+            None => leader.hold_gc_safe_point(request.get_ref()).await?,
             Some(_) => UpdateServiceGcSafePointResponse::default(),
         };
         let header = cluster.header(refused);
@@ -378,7 +415,7 @@ impl<T: Topology, S: Storage> Pd for PdService<T, S> {
         &self,
         request: Request<ScatterRegionRequest>,
     ) -> Answered<ScatterRegionResponse> {
-        let cluster = self.inner.topology.cluster().await;
+        let cluster = self.topology.cluster().await;
         Ok(Response::new(cluster.scatter_region(request.get_ref())))
     }
 }

@@ -1,7 +1,7 @@
 //! Raw scans of one range, or of several ranges at once.
 
 #[cfg(feature = "server")]
-mod portions;
+mod large_reads;
 
 use proto::kvrpcpb::{
     KvPair, RawBatchScanRequest, RawBatchScanResponse, RawScanRequest, RawScanResponse,

@@ -1,4 +1,4 @@
-//! Refuses a range whose sender would take one region's part of it for the whole.
+//! Refuses a range that reaches beyond its region, if the client would not notice the missing part.
 //!
 //! A storage cuts each range at its region's boundary. That suits a forward scan, whose sender
 //! continues in the next region. But the answer to a deletion does not say where it has stopped.

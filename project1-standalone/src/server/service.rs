@@ -48,8 +48,8 @@ use tonic::{Request, Response, Status, Streaming};
 use super::grpc::as_scan;
 use super::workarounds::{Remote, Sender};
 use super::{
-    Call, Commands, GrpcService, Pairs, Stop, answer_commands, final_refusal, on_blocking_thread,
-    unserved, with_commands,
+    Call, CancellationToken, Commands, GrpcService, Pairs, answer_commands, final_refusal,
+    on_blocking_thread, unserved, with_commands,
 };
 use crate::keys::TAIL_START;
 use crate::raw::{self, MAX_KEY_LEN, RawApi, respond};
@@ -67,7 +67,7 @@ pub struct TikvService<S> {
     /// The other stores, if there are any.
     remote: Option<Remote>,
     turns: Turns,
-    stop: Stop,
+    stop: CancellationToken,
 }
 
 impl<S> Clone for TikvService<S> {
@@ -84,13 +84,13 @@ impl<S> Clone for TikvService<S> {
 impl<S: Storage> TikvService<S> {
     /// Creates the service of these handlers. Its streams end with their clients.
     pub fn new(raw: RawApi<S>) -> Self {
-        TikvService { raw, remote: None, turns: Turns::default(), stop: Stop::new() }
+        TikvService { raw, remote: None, turns: Turns::default(), stop: CancellationToken::new() }
     }
 
     /// Makes the streams end with `stop`. Without this, a shutdown waits
     /// [`GRACE`](super::net::GRACE) for clients that keep their streams open.
     #[must_use]
-    pub fn with_stop(self, stop: Stop) -> Self {
+    pub fn with_stop(self, stop: CancellationToken) -> Self {
         TikvService { stop, ..self }
     }
 

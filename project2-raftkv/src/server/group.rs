@@ -2,9 +2,10 @@
 //! store's effects.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use standalone::clock::{Clock as _, UnixSeconds};
 use standalone::server::SystemClock;
 use standalone::server::workarounds::Probes;
@@ -86,7 +87,7 @@ impl Neighbours for Members {
         self.inputs.put(Input::Word(Word::Meet { store, disk, callback })).await;
         match welcome.await {
             Some(true) => {
-                *self.last_member_clock.lock().unwrap_or_else(PoisonError::into_inner) = clock;
+                *self.last_member_clock.lock() = clock;
                 Ok(store)
             }
             Some(false) => Err(Status::failed_precondition(format!(
@@ -112,7 +113,7 @@ impl Neighbours for Members {
     }
 
     fn confirmed_time(&self) -> UnixSeconds {
-        match *self.last_member_clock.lock().unwrap_or_else(PoisonError::into_inner) {
+        match *self.last_member_clock.lock() {
             Some((clock, at)) => clock.saturating_add(at.elapsed().as_secs()),
             None if self.addresses.len() == 1 => UnixSeconds::MAX,
             None => 0,

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use proto::raft_serverpb::RaftMessage;
-use standalone::server::Stop;
+use standalone::server::CancellationToken;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::time::{MissedTickBehavior, interval};
@@ -75,10 +75,10 @@ impl<W: Send + 'static> Inputs<W> {
 
     /// Sends ticks until `stop`. If the queue is full, ticks are skipped, because the loop is
     /// already late.
-    pub async fn tick(self, stop: Stop) {
+    pub async fn tick(self, stop: CancellationToken) {
         let mut interval = interval(Duration::from_micros(TICK));
         interval.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        let stopped = stop.stopped();
+        let stopped = stop.cancelled_owned();
         tokio::pin!(stopped);
         loop {
             tokio::select! {

@@ -8,13 +8,14 @@
 //! entries of all busy ones (R22). They have a queue and a stream of their own, because thousands of busy
 //! regions would fill the queue of the heartbeats.
 //!
-//! The same holds for pings. Only the leaders' connection can tell a dead store from a slow link
-//! within seconds. So the two are opened together, and when one breaks, both are closed. The
+//! Pings wait behind entries, too. So only the second connection can tell a dead store from a slow
+//! link within seconds. So the two are opened together, and when one breaks, both are closed. The
 //! messages that wait then are dropped. They are outdated, and Raft resends the necessary ones.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use proto::eraftpb::{Message, MessageType};
 use proto::raft_serverpb::RaftMessage;
 use proto::tikvpb::BatchRaftMessage;
@@ -83,10 +84,6 @@ pub(super) struct Courier<N: Neighbours> {
     pause: Duration,
 }
 
-fn lock(outage: &Mutex<Outage>) -> MutexGuard<'_, Outage> {
-    outage.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Link {
     /// Creates the link to a store. Its messages leave while [`Courier::run`] runs.
     pub(super) fn new<N: Neighbours>(
@@ -133,7 +130,7 @@ impl Link {
 
     /// Returns true if the store has been out of reach for a while, and messages for it are lost.
     pub(super) fn is_cut(&self) -> bool {
-        lock(&self.outage).is_cut(Instant::now())
+        self.outage.lock().is_cut(Instant::now())
     }
 
     /// Returns the ids of the peers that must get no further appends for now.
@@ -149,7 +146,7 @@ impl<N: Neighbours> Courier<N> {
         let store = self.store;
         while let Err(status) = self.converse().await {
             let error = with_causes(&status);
-            if lock(&self.outage).fail(Instant::now()) {
+            if self.outage.lock().fail(Instant::now()) {
                 tracing::warn!(store, error, "cannot reach a store: check it, and the network");
             } else {
                 tracing::debug!(store, error, "cannot reach a store");
@@ -161,7 +158,7 @@ impl<N: Neighbours> Courier<N> {
             sleep(self.pause).await;
             self.pause = (self.pause * 2).min(BACK_OFF.1);
             if self.leadership.clear() + self.acknowledgements.clear() + self.entries.clear() > 0 {
-                lock(&self.outage).lose_messages(Instant::now());
+                self.outage.lock().lose_messages(Instant::now());
             }
             if self.entries.is_closed() || status.code() == Code::NotFound {
                 return;
@@ -178,7 +175,7 @@ impl<N: Neighbours> Courier<N> {
             tokio::try_join!(connect(endpoint.clone()), connect(for_bulk_data(endpoint)))?;
         for_leadership.raft(shared.on(store, tokio_stream::empty())).await?;
         self.pause = BACK_OFF.0;
-        lock(&self.outage).connect();
+        self.outage.lock().connect();
         shared.tell(shared.neighbours.admitted(store)).await;
         tokio::select! {
             end = send_frames(shared, store, for_leadership.clone(), &mut self.leadership) => end,

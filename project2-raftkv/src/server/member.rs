@@ -11,7 +11,9 @@ use standalone::pd::for_pd;
 use standalone::raw::RawApi;
 use standalone::server::net::{GRACE, Listener};
 use standalone::server::workarounds::{Probes, Remote, with_checked_hints, with_stand_in};
-use standalone::server::{DataDir, Layout, ServiceRouter, Stop, SystemClock, TikvService, task};
+use standalone::server::{
+    CancellationToken, DataDir, Layout, ServiceRouter, SystemClock, TikvService, task,
+};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -21,7 +23,7 @@ use super::driver::spawn;
 use super::executor::Executor;
 use super::group::{Driver, Members, Word};
 use super::inputs::{Input, Inputs, TICK};
-use super::pd::{MemberPd, PeerTopology, ViewForwarder};
+use super::pd::{self, PeerTopology, ViewForwarder};
 use super::service::{StoreService, between_stores};
 use super::stages::{self, Extras};
 use super::transport::Transport;
@@ -65,7 +67,7 @@ pub struct Member {
     addr: SocketAddr,
     pd_addr: SocketAddr,
     extras: Extras,
-    stop: Stop,
+    stop: CancellationToken,
     serving: JoinSet<()>,
     /// The ticks outlast the calls, because held requests need them.
     _ticking: JoinSet<()>,
@@ -152,7 +154,7 @@ impl Member {
         };
         let ended = spawn(driver, incoming, dones)?;
 
-        let stop = Stop::new();
+        let stop = CancellationToken::new();
         let topology = PeerTopology {
             cluster_id: store::group_id(&config.peers.keys().copied().collect::<Vec<_>>()),
             addresses,
@@ -162,7 +164,7 @@ impl Member {
         let storage = RaftStorage::new(inputs.clone()).in_cluster(topology.cluster_id);
         let storage = Arc::new(storage.on_store(config.id));
         let remote = Remote::new(topology.clone());
-        let pd = MemberPd::new(topology, inputs.clone(), stop.clone());
+        let pd = pd::start(topology, inputs.clone(), stop.clone());
         let pd = with_stand_in(pd, own, probes.clone());
         let raw = RawApi::new(storage, Latches::new(), Arc::new(SystemClock));
         let raw = TikvService::new(raw).with_stop(stop.clone()).with_remote(remote.clone());
@@ -177,7 +179,7 @@ impl Member {
             serving.spawn(task(extra.serve(pd, stop.clone())));
         }
         let mut ticking = JoinSet::new();
-        ticking.spawn(task(inputs.clone().tick(Stop::new())));
+        ticking.spawn(task(inputs.clone().tick(CancellationToken::new())));
         tracing::info!(%addr, %pd_addr, id = config.id, data = ?config.data, "serving");
         Ok(Member {
             addr,
@@ -227,7 +229,7 @@ impl Member {
         let (drain, drained) = callback();
         self.inputs.put(Input::Word(Word::Drain(drain))).await;
         let _ = timeout(GRACE, drained).await;
-        self.stop.now();
+        self.stop.cancel();
         while self.serving.join_next().await.is_some() {}
         self.inputs.put(Input::Stop).await;
         // The loop may have ended before. Its error was then already reported.

@@ -2,7 +2,7 @@
 //!
 //! Every member can answer questions about the cluster (members, stores, regions). It learns the
 //! leader from its own peer. Timestamps and the safe point are in the ledger, which is replicated
-//! data, and only the leader can read it. So a member has a `PdService` only while it leads, and
+//! data, and only the leader can read it. So a member has a [`PdLeader`] only while it leads, and
 //! its streams end with the leadership. The next leader allocates timestamps above the bound that
 //! the old one has saved.
 //!
@@ -16,24 +16,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use proto::metapb::Store;
-use proto::pdpb::pd_server::Pd;
 use proto::pdpb::{
-    AdvanceGcSafePointRequest, AdvanceGcSafePointResponse, AdvanceTxnSafePointRequest,
-    AdvanceTxnSafePointResponse, GetAllStoresRequest, GetAllStoresResponse, GetGcSafePointRequest,
-    GetGcSafePointResponse, GetGcStateRequest, GetGcStateResponse, GetMembersRequest,
-    GetMembersResponse, GetRegionByIdRequest, GetRegionRequest, GetRegionResponse, GetStoreRequest,
-    GetStoreResponse, IsBootstrappedRequest, IsBootstrappedResponse, Member, QueryRegionRequest,
-    QueryRegionResponse, RequestHeader, ScanRegionsRequest, ScanRegionsResponse,
-    ScatterRegionRequest, ScatterRegionResponse, TsoRequest, TsoResponse, UpdateGcSafePointRequest,
-    UpdateGcSafePointResponse, UpdateServiceGcSafePointRequest, UpdateServiceGcSafePointResponse,
+    GetRegionByIdRequest, GetRegionRequest, GetRegionResponse, Member, RequestHeader,
 };
-use standalone::pd::{Cluster, Ledger, PdService, Placed, TIKV_VERSION, Topology};
+use standalone::pd::{Cluster, Ledger, PdLeader, PdService, Placed, TIKV_VERSION, Topology};
 use standalone::server::workarounds::Directory;
-use standalone::server::{Security, Stop, task};
+use standalone::server::{CancellationToken, Security, task};
 use tokio::sync::watch;
-use tonic::codegen::BoxStream;
+use tonic::Status;
 use tonic::transport::Endpoint;
-use tonic::{Request, Response, Status, Streaming};
 
 use super::endpoint;
 use super::group::Word;
@@ -138,52 +129,36 @@ impl Directory for PeerTopology {
     }
 }
 
-type Service = PdService<PeerTopology, RaftStorage<Inputs<Word>>>;
+type Replicated = RaftStorage<Inputs<Word>>;
 
-/// The PD of one member. It forwards calls to the service while this member leads.
-#[derive(Clone)]
-pub(super) struct MemberPd {
-    topology: PeerTopology,
-    service_if_leader: watch::Receiver<Option<Arc<Service>>>,
-}
-
-impl MemberPd {
-    /// Creates a PD with this topology. Its ledger is in the storage behind `inputs`. Call it on a
-    /// tokio runtime.
-    pub(super) fn new(topology: PeerTopology, inputs: Inputs<Word>, stop: Stop) -> Self {
-        let (sender, leading) = watch::channel(None);
-        tokio::spawn(task(follow(topology.clone(), inputs, stop, sender)));
-        MemberPd { topology, service_if_leader: leading }
-    }
-
-    async fn service(&self) -> Result<Arc<Service>, Status> {
-        let mut leading = self.service_if_leader.clone();
-        let there =
-            tokio::time::timeout(LEADER_WAIT_TIMEOUT, leading.wait_for(Option::is_some)).await;
-        let service = there.ok().and_then(|found| found.ok()?.clone());
-        service.ok_or_else(|| {
-            Status::unavailable("this member does not lead PD: call GetMembers for its leader")
-        })
-    }
-}
-
-/// Starts the service when this member becomes the leader, and ends it with the leadership.
-async fn follow(
+/// Creates the PD of one member. Its ledger is in the storage behind `inputs`. Call this on a tokio
+/// runtime.
+pub(super) fn start(
     topology: PeerTopology,
     inputs: Inputs<Word>,
-    stop: Stop,
-    leading: watch::Sender<Option<Arc<Service>>>,
+    stop: CancellationToken,
+) -> PdService<PeerTopology, Replicated> {
+    let (leading, leader) = watch::channel(None);
+    tokio::spawn(task(follow(topology.views.clone(), inputs, stop, leading)));
+    PdService::of_member(topology, leader)
+}
+
+/// Loads PD's numbers when this member becomes the leader, and drops them with the leadership.
+async fn follow(
+    mut views: watch::Receiver<Option<PeerView>>,
+    inputs: Inputs<Word>,
+    stop: CancellationToken,
+    leading: watch::Sender<Option<Arc<PdLeader<Replicated>>>>,
 ) {
-    let mut views = topology.views.clone();
     let term = |view: &Option<PeerView>| view.as_ref().filter(|v| v.is_leader).map(|v| v.term);
     loop {
         let now = term(&views.borrow_and_update());
-        let reign = Stop::new();
+        let leadership_end = CancellationToken::new();
         if now.is_some() {
             let ledger = Ledger::new(Arc::new(RaftStorage::new(inputs.clone())));
-            match PdService::new(topology.clone(), ledger, reign.clone()).await {
-                Ok(service) => {
-                    leading.send_replace(Some(Arc::new(service)));
+            match PdLeader::load(ledger, leadership_end.clone()).await {
+                Ok(leader) => {
+                    leading.send_replace(Some(Arc::new(leader)));
                 }
                 Err(error) => {
                     tracing::debug!(%error, "cannot lead PD yet");
@@ -194,128 +169,13 @@ async fn follow(
         }
         let changed = views.wait_for(|view| term(view) != now);
         let over = tokio::select! {
-            () = stop.clone().stopped() => true,
+            () = stop.cancelled() => true,
             changed = changed => changed.is_err(),
         };
         leading.send_replace(None);
-        reign.now();
+        leadership_end.cancel();
         if over {
             return;
         }
-    }
-}
-
-type Answered<R> = Result<Response<R>, Status>;
-
-#[tonic::async_trait]
-impl Pd for MemberPd {
-    async fn tso(
-        &self,
-        request: Request<Streaming<TsoRequest>>,
-    ) -> Answered<BoxStream<TsoResponse>> {
-        self.service().await?.tso(request).await
-    }
-
-    async fn get_members(&self, _: Request<GetMembersRequest>) -> Answered<GetMembersResponse> {
-        Ok(Response::new(self.topology.cluster().await.get_members()))
-    }
-
-    async fn is_bootstrapped(
-        &self,
-        request: Request<IsBootstrappedRequest>,
-    ) -> Answered<IsBootstrappedResponse> {
-        Ok(Response::new(self.topology.cluster().await.is_bootstrapped(request.get_ref())))
-    }
-
-    async fn get_region(&self, request: Request<GetRegionRequest>) -> Answered<GetRegionResponse> {
-        Ok(Response::new(self.topology.cluster().await.get_region(request.get_ref())))
-    }
-
-    async fn get_prev_region(
-        &self,
-        request: Request<GetRegionRequest>,
-    ) -> Answered<GetRegionResponse> {
-        Ok(Response::new(self.topology.cluster().await.get_prev_region(request.get_ref())))
-    }
-
-    async fn get_region_by_id(
-        &self,
-        request: Request<GetRegionByIdRequest>,
-    ) -> Answered<GetRegionResponse> {
-        Ok(Response::new(self.topology.cluster().await.get_region_by_id(request.get_ref())))
-    }
-
-    async fn query_region(
-        &self,
-        request: Request<Streaming<QueryRegionRequest>>,
-    ) -> Answered<BoxStream<QueryRegionResponse>> {
-        self.service().await?.query_region(request).await
-    }
-
-    async fn scan_regions(
-        &self,
-        request: Request<ScanRegionsRequest>,
-    ) -> Answered<ScanRegionsResponse> {
-        Ok(Response::new(self.topology.cluster().await.scan_regions(request.get_ref())))
-    }
-
-    async fn get_store(&self, request: Request<GetStoreRequest>) -> Answered<GetStoreResponse> {
-        Ok(Response::new(self.topology.cluster().await.get_store(request.get_ref())))
-    }
-
-    async fn get_all_stores(
-        &self,
-        request: Request<GetAllStoresRequest>,
-    ) -> Answered<GetAllStoresResponse> {
-        Ok(Response::new(self.topology.cluster().await.get_all_stores(request.get_ref())))
-    }
-
-    async fn get_gc_state(
-        &self,
-        request: Request<GetGcStateRequest>,
-    ) -> Answered<GetGcStateResponse> {
-        self.service().await?.get_gc_state(request).await
-    }
-
-    async fn advance_txn_safe_point(
-        &self,
-        request: Request<AdvanceTxnSafePointRequest>,
-    ) -> Answered<AdvanceTxnSafePointResponse> {
-        self.service().await?.advance_txn_safe_point(request).await
-    }
-
-    async fn advance_gc_safe_point(
-        &self,
-        request: Request<AdvanceGcSafePointRequest>,
-    ) -> Answered<AdvanceGcSafePointResponse> {
-        self.service().await?.advance_gc_safe_point(request).await
-    }
-
-    async fn get_gc_safe_point(
-        &self,
-        request: Request<GetGcSafePointRequest>,
-    ) -> Answered<GetGcSafePointResponse> {
-        self.service().await?.get_gc_safe_point(request).await
-    }
-
-    async fn update_gc_safe_point(
-        &self,
-        request: Request<UpdateGcSafePointRequest>,
-    ) -> Answered<UpdateGcSafePointResponse> {
-        self.service().await?.update_gc_safe_point(request).await
-    }
-
-    async fn update_service_gc_safe_point(
-        &self,
-        request: Request<UpdateServiceGcSafePointRequest>,
-    ) -> Answered<UpdateServiceGcSafePointResponse> {
-        self.service().await?.update_service_gc_safe_point(request).await
-    }
-
-    async fn scatter_region(
-        &self,
-        request: Request<ScatterRegionRequest>,
-    ) -> Answered<ScatterRegionResponse> {
-        Ok(Response::new(self.topology.cluster().await.scatter_region(request.get_ref())))
     }
 }

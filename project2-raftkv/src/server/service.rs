@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use proto::raft_serverpb::{Done, RaftMessage, SnapshotChunk};
 use proto::tikvpb::BatchRaftMessage;
 use proto::tikvpb::tikv_server::{Tikv, TikvServer};
-use standalone::server::{MAX_REQUEST_LEN, Stop};
+use standalone::server::{CancellationToken, MAX_REQUEST_LEN};
 use tokio::sync::Semaphore;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
@@ -32,7 +32,7 @@ pub struct StoreService<N: Neighbours> {
     neighbours: N,
     inputs: Inputs<N::Word>,
     snapshot_part_permits: Arc<Semaphore>,
-    stop: Stop,
+    stop: CancellationToken,
 }
 
 /// Returns true if `path` is the path of a call between stores.
@@ -63,7 +63,7 @@ pub fn check_receiver(metadata: &MetadataMap, me: u64) -> Result<(), Status> {
 
 impl<N: Neighbours> StoreService<N> {
     /// Creates the service. It passes the messages of other stores to the loop, until `stop`.
-    pub fn new(neighbours: N, inputs: Inputs<N::Word>, stop: Stop) -> Self {
+    pub fn new(neighbours: N, inputs: Inputs<N::Word>, stop: CancellationToken) -> Self {
         StoreService {
             neighbours,
             inputs,
@@ -81,7 +81,7 @@ impl<N: Neighbours> StoreService<N> {
     async fn next<T>(&self, stream: &mut Streaming<T>) -> Result<Option<T>, Status> {
         tokio::select! {
             biased;
-            () = self.stop.clone().stopped() => Err(Status::unavailable("the store is going down")),
+            () = self.stop.cancelled() => Err(Status::unavailable("the store is going down")),
             next = stream.message() => next,
         }
     }

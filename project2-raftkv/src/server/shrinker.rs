@@ -208,7 +208,9 @@ fn unused_values_are_removed_only_while_the_disk_has_room() {
         fill.put(CF_DEFAULT, key, [7; 8]);
         clear.delete(CF_DEFAULT, key);
     }
-    [fill, clear].iter().for_each(|batch| kv.write(batch, Durability::None).unwrap());
+    for batch in [fill, clear] {
+        kv.write(&batch, Durability::None).unwrap();
+    }
     let (_alive, stop) = channel();
     let left = |mib: u64, mib_per_call: u64| {
         let free = std::cell::Cell::new(mib);

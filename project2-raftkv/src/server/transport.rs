@@ -8,10 +8,11 @@
 
 use std::collections::BTreeMap;
 use std::future::Future;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use proto::raft_serverpb::{RaftMessage, SnapshotChunk};
 use proto::tikvpb::tikv_client::TikvClient;
 use raftcore::HeldMembers;
@@ -148,7 +149,7 @@ impl<N: Neighbours> Transport<N> {
     pub(crate) fn stream(&self, stream: SnapStream) {
         let (region, to) = (stream.message.region_id, stream.to_store());
         let shared = self.shared.clone();
-        let begun = shared.transfers().begin(to, region, Instant::now());
+        let begun = shared.transfers.lock().begin(to, region, Instant::now());
         let Some((pause, turns)) = begun else { return };
         self.runtime.spawn(task(async move {
             sleep(pause).await;
@@ -156,14 +157,14 @@ impl<N: Neighbours> Transport<N> {
             let error = shared.send_snapshot(to, stream).await.err().map(|e| with_causes(&e));
             let arrived = error.is_none();
             tracing::info!(region, store = to, arrived, error, "snapshot sent");
-            shared.transfers().end(to, region, Instant::now());
+            shared.transfers.lock().end(to, region, Instant::now());
             shared.inputs.put(Input::SnapshotSent { region, to, arrived }).await;
         }));
     }
 
     /// Returns the receiver of each snapshot that is being sent, in ascending order.
     pub(super) fn receivers(&self) -> Vec<u64> {
-        self.shared.transfers().receivers()
+        self.shared.transfers.lock().receivers()
     }
 
     /// Returns a function for [`Neighbours::confirmed_time`].
@@ -174,10 +175,6 @@ impl<N: Neighbours> Transport<N> {
 }
 
 impl<N: Neighbours> SharedTransport<N> {
-    fn transfers(&self) -> MutexGuard<'_, Transfers> {
-        self.transfers.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the endpoint at the current address of a store.
     pub(super) async fn endpoint_of(&self, store: u64) -> Result<Endpoint, Status> {
         let address = self.neighbours.address_of(store).await?;

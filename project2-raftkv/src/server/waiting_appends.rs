@@ -13,8 +13,9 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use proto::eraftpb::MessageType;
 use proto::raft_serverpb::RaftMessage;
 use raftcore::{Index, Term};
@@ -45,7 +46,7 @@ fn identify(envelope: &RaftMessage) -> Option<(AppendId, usize)> {
 
 impl WaitingAppends {
     fn sizes(&self) -> MutexGuard<'_, BTreeMap<AppendId, usize>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Notes a message that enters the queue. Returns false for a copy, which must be dropped.

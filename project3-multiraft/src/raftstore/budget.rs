@@ -63,7 +63,9 @@ impl<N: MembershipNode> MultiStore<N> {
     /// Reports whether the disk has too little space for large commits and rare syncs.
     #[cfg(feature = "server")]
     pub(super) fn set_space_scarce(&mut self, is_scarce: bool) {
-        self.writes.pace.iter_mut().for_each(|pace| pace.is_space_scarce = is_scarce);
+        if let Some(pace) = &mut self.writes.pace {
+            pace.is_space_scarce = is_scarce;
+        }
     }
 
     /// Keeps the files from growing. Call this after each tick while the disk is short of space.

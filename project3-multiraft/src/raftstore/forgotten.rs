@@ -1,4 +1,4 @@
-//! A removed peer that no store in its memory can tell so.
+//! How a peer learns of its removal if all the members that it remembers have left, too.
 //!
 //! A peer asks the members that it remembers whether it is still one of them (`birth`). After a long
 //! absence, they may all have left the region, and know no more than the peer. It would then keep
@@ -11,8 +11,8 @@
 //!   member -> peer      a tombstone message
 //! ```
 //!
-//! The scheduler's word alone destroys no peer, because it names no committed entry. The remaining
-//! voters may need that entry from the tombstone (`witness`).
+//! The scheduler's answer alone destroys no peer, because it names no committed entry. The remaining
+//! voters may need that entry from the tombstone (`tombstone_votes`).
 //!
 //! The scheduler may be behind (R9). Its region is newer only if its `conf_ver` is above each one
 //! that the peer has seen, also in messages: that of an uninitialized peer's own region is 0.

@@ -17,7 +17,7 @@
 //! | `changes` | the effects of an applied change on its peer: new members, new regions |
 //! | `actions` | [the actions](#actions) that the holes of a peer's life choose from |
 //! | `birth`, `death` | creating peers for messages, and destroying peers |
-//! | `witness` | a tombstone tells candidates that its removal is committed |
+//! | `tombstone_votes` | a tombstone tells candidates that its removal is committed |
 //! | `forgotten` | a removed peer finds the current members through the scheduler |
 //! | `snapshots` | sending, receiving and installing snapshots |
 //! | `round` | the round, and the order of its effects |
@@ -159,7 +159,7 @@ mod sizes;
 mod snapshots;
 pub mod split_check;
 mod ticks;
-mod witness;
+mod tombstone_votes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -260,7 +260,7 @@ struct Upkeep {
     is_raw_only: bool,
     /// The region of the last closed peer that knew a leader, and the tick at which it was closed.
     closed_follower: Option<(u64, u64)>,
-    /// The entries that tombstones name, by region; see `witness`.
+    /// The entries that tombstones name, by region; see `tombstone_votes`.
     removal_commits: BTreeMap<u64, CommittedEntry>,
     /// True if a peer that may have been removed also asks the scheduler; see `forgotten`.
     asks_scheduler: bool,
@@ -424,7 +424,9 @@ impl<N: MembershipNode> MultiStore<N> {
 
     /// Reports a server's measurement of a commit. Call this before [`MultiStore::kv_written`].
     pub fn kv_measured(&mut self, cost: CommitCost) {
-        self.writes.pace.iter_mut().for_each(|pace| pace.learn(cost));
+        if let Some(pace) = &mut self.writes.pace {
+            pace.learn(cost);
+        }
     }
 
     /// Returns true if the driver should delay new entries until the next commit of the data.

@@ -3,7 +3,7 @@
 #[allow(dead_code, reason = "a game needs only one of the subjects")]
 #[path = "../../tests/adapters"]
 mod adapters {
-    mod elsewhere;
+    mod other_regions;
     pub mod subject;
     mod time;
     mod tricky;

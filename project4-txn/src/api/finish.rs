@@ -43,35 +43,38 @@ const WIDE_STEP_TIMEOUT_MS: u64 = 5_000;
 /// one, because the oldest holds back garbage collection.
 const MAX_UNFINISHED_TXNS: usize = 4096;
 
-/// The future that the methods of [`Elsewhere`] return.
-pub type Asking<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
+/// The future that the methods of [`OtherRegions`] return.
+pub type RemoteCall<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 
 /// Calls to the leaders of other regions. Each call retries until it succeeds or its future is
 /// dropped. A dropped call may still take effect.
-pub trait Elsewhere: Send + Sync + 'static {
+pub trait OtherRegions: Send + Sync + 'static {
     /// Sends CheckSecondaryLocks for these keys. Returns one response per region, or several if a
     /// region has many of the keys. It may stop at the first response with fewer locks than keys.
     fn check_secondary_locks(
         &self,
         start_version: u64,
         keys: Vec<Vec<u8>>,
-    ) -> Asking<Vec<CheckSecondaryLocksResponse>>;
+    ) -> RemoteCall<Vec<CheckSecondaryLocksResponse>>;
 
     /// Sends BatchRollback for this key.
     ///
     /// # Errors
     /// The error of the key, for example that it is committed.
-    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> Asking<()>;
+    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> RemoteCall<()>;
 
     /// Sends CheckTxnStatus to the region of the request's primary, and adds the context. That
     /// region must answer as a server answers another store.
-    fn check_txn_status(&self, request: CheckTxnStatusRequest) -> Asking<CheckTxnStatusResponse>;
+    fn check_txn_status(
+        &self,
+        request: CheckTxnStatusRequest,
+    ) -> RemoteCall<CheckTxnStatusResponse>;
 
     /// Sends ResolveLock to the regions of the request's keys, each with its own keys and context.
     ///
     /// # Errors
     /// The first error in a response.
-    fn resolve_locks(&self, request: ResolveLockRequest) -> Asking<()>;
+    fn resolve_locks(&self, request: ResolveLockRequest) -> RemoteCall<()>;
 }
 
 /// The transactions that this store is finishing. Clones share the state.
@@ -172,7 +175,7 @@ impl<S: Storage> TxnApi<S> {
         progress: &mut Progress,
     ) -> Result<TxnOutcome> {
         // A single storage answers for all keys at once.
-        let is_wide = self.elsewhere.is_some() && primary.secondaries.len() > MAX_STEP_KEYS;
+        let is_wide = self.other_regions.is_some() && primary.secondaries.len() > MAX_STEP_KEYS;
         let timeout_ms = if is_wide { WIDE_STEP_TIMEOUT_MS } else { OTHER_REGIONS_TIMEOUT_MS };
         let mut step = primary.clone();
         loop {
@@ -204,20 +207,20 @@ impl<S: Storage> TxnApi<S> {
         request: CheckTxnStatusRequest,
         command: StatusCommand,
     ) -> Result<CheckTxnStatusResponse> {
-        let Some(elsewhere) = &self.elsewhere else {
+        let Some(other_regions) = &self.other_regions else {
             let report_missing = !request.rollback_if_not_exist;
             return Box::pin(self.status(&request, report_missing, command)).await;
         };
-        let mut status = self.in_time(elsewhere.check_txn_status(request)).await?;
+        let mut status = self.in_time(other_regions.check_txn_status(request)).await?;
         status.error.take().map_or(Ok(status), |error| Err(error.into()))
     }
 
     /// Resolves locks in any regions. Returns `None` if this storage has all keys.
-    pub(crate) async fn resolve_elsewhere(
+    pub(crate) async fn resolve_in_other_region(
         &self,
         request: &ResolveLockRequest,
     ) -> Option<Result<()>> {
-        let resolving = self.elsewhere.as_ref()?.resolve_locks(request.clone());
+        let resolving = self.other_regions.as_ref()?.resolve_locks(request.clone());
         Some(self.within(WIDE_STEP_TIMEOUT_MS, resolving).await)
     }
 
@@ -232,8 +235,8 @@ impl<S: Storage> TxnApi<S> {
         start_version: u64,
         key: Vec<u8>,
     ) -> Result<()> {
-        match &self.elsewhere {
-            Some(elsewhere) => self.in_time(elsewhere.roll_back(start_version, key)).await,
+        match &self.other_regions {
+            Some(other_regions) => self.in_time(other_regions.roll_back(start_version, key)).await,
             None => self.roll_back_here(context, start_version, key).await,
         }
     }
@@ -263,8 +266,8 @@ impl<S: Storage> TxnApi<S> {
         if keys.is_empty() {
             return Ok(Vec::new());
         }
-        if let Some(elsewhere) = &self.elsewhere {
-            return elsewhere.check_secondary_locks(start_version, keys).await;
+        if let Some(other_regions) = &self.other_regions {
+            return other_regions.check_secondary_locks(start_version, keys).await;
         }
         let keys = keys.into_iter().map(Into::into).collect();
         let context = Some(context.clone());

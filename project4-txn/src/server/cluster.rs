@@ -11,6 +11,7 @@ use standalone::raw::RawApi;
 use standalone::server::workarounds::Remote;
 use standalone::server::{TikvService, task};
 
+use super::availability::Availability;
 use super::connections::Connections;
 use super::detours::Detours;
 use super::last_timestamp::LastTimestamp;
@@ -59,7 +60,7 @@ fn serve(
     let connections = Connections::new(store, stores, pd.clone(), links);
     let all = Detours::new(AllRegions { pd: pd.clone(), connections: connections.clone() });
     let txn = TxnApi::new(storage, latches.clone(), concurrency.clone(), Arc::new(TokioTimer))
-        .with_elsewhere(Arc::new(all.clone()));
+        .with_other_regions(Arc::new(all.clone()));
     held::register(&registry, &concurrency, latches, txn.lock_waits().clone())
         .expect("a store's registry is its own");
     if !pd.is_raw_only() {
@@ -83,6 +84,7 @@ fn serve(
         inputs: inputs.clone(),
         leaderships: leaderships.clone(),
         txn: txn.clone(),
+        availability: Availability::new(replicated.clone()),
         last_lock_count: Arc::default(),
     });
     let raw = TikvService::new(raw).with_remote(Remote::new(pd.clone()));

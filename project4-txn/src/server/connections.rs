@@ -5,10 +5,11 @@
 //! they are known while the scheduler is out of reach.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use multiraft::raftstore::server::{Links, Pd, Stores};
+use parking_lot::Mutex;
 use proto::kvrpcpb::{
     BatchRollbackRequest, BatchRollbackResponse, CheckSecondaryLocksRequest,
     CheckSecondaryLocksResponse, CheckTxnStatusRequest, CheckTxnStatusResponse, Context,
@@ -16,7 +17,7 @@ use proto::kvrpcpb::{
 };
 use proto::tikvpb::tikv_client::TikvClient;
 use proto::tikvpb::tikv_server::Tikv;
-use standalone::server::{MAX_REQUEST_LEN, Stop, task};
+use standalone::server::{CancellationToken, MAX_REQUEST_LEN, task};
 use tokio::time::{Instant, timeout};
 use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
@@ -61,11 +62,11 @@ impl Connections {
     }
 
     /// Lets `service` answer the store's calls to itself, until `stop`.
-    pub(super) fn serve_own_calls(&self, service: impl Tikv, stop: Stop) {
+    pub(super) fn serve_own_calls(&self, service: impl Tikv, stop: CancellationToken) {
         let service: Arc<dyn Tikv> = Arc::new(service);
         self.own_service.get_or_init(|| Arc::downgrade(&service));
         tokio::spawn(task(async move {
-            stop.stopped().await;
+            stop.cancelled().await;
             drop(service);
         }));
     }
@@ -80,8 +81,7 @@ impl Connections {
         if self.links.are_cut(self.own_store_id, store_id) {
             return Err(Status::unavailable(format!("the link to store {store_id} is cut")));
         }
-        // No code panics while it holds the mutex.
-        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = self.recent.lock();
         recent.retain(|_, (_, opened_at)| opened_at.elapsed() < RECONNECT_INTERVAL);
         if let Some((connection, _)) = recent.get(&store_id) {
             return Ok(connection.clone());

@@ -15,7 +15,7 @@ use proto::kvrpcpb::{Context, GetLockWaitInfoRequest};
 use proto::metapb::{Peer, Store};
 use proto::pdpb::GetAllStoresRequest;
 use proto::tikvpb::tikv_client::TikvClient;
-use standalone::server::{MAX_REQUEST_LEN, Stop};
+use standalone::server::{Beats, CancellationToken, MAX_REQUEST_LEN};
 use tokio::time::timeout;
 use tonic::transport::Channel;
 
@@ -38,8 +38,8 @@ struct Other {
 }
 
 /// Breaks the cycles whose youngest transaction waits on the store `me`, until it stops.
-pub(super) async fn detect(waits: LockWaits, pd: Pd, me: u64, stop: Stop) {
-    let (mut beats, mut stores, mut mark) = (stop.beats(SEARCH_INTERVAL), Stores::new(), 0);
+pub(super) async fn detect(waits: LockWaits, pd: Pd, me: u64, stop: CancellationToken) {
+    let (mut beats, mut stores, mut mark) = (Beats::new(stop, SEARCH_INTERVAL), Stores::new(), 0);
     while beats.wait().await {
         let is_slow = waits.waits_since(mark);
         mark = waits.mark();

@@ -23,17 +23,18 @@ use tokio::time::sleep;
 
 use super::connections::{Call, Connection};
 use super::remote_regions::AllRegions;
-use crate::api::{Asking, Elsewhere};
+use crate::api::{OtherRegions, RemoteCall};
 
 /// The wait before the first detour, and between it and the second. Both must fit into the second
 /// that `api/finish.rs` waits. The second one is needed because the first may lead over the cut link.
 const DETOUR_DELAY: Duration = Duration::from_millis(300);
 
-/// The id that a question on a detour names as its store. No store has it, so one that does not know
-/// about detours refuses the question.
+/// The placeholder for a store in a request that takes a detour. No store has this id, so an older
+/// release refuses the request.
 const ANY_STORE_ID: u64 = u64::MAX;
 
-/// Returns the context without its store, if it is that of a question on a detour.
+/// Recognizes a request that another store has sent as a detour. Returns its context without the
+/// placeholder for a store, or `None` for any other request.
 pub(super) fn of_detour(context: Option<&Context>) -> Option<Context> {
     let context = context.filter(|it| it.peer.is_some_and(|peer| peer.store_id == ANY_STORE_ID))?;
     Some(Context { peer: None, ..context.clone() })
@@ -88,12 +89,12 @@ impl Detours {
     }
 }
 
-impl Elsewhere for Detours {
+impl OtherRegions for Detours {
     fn check_secondary_locks(
         &self,
         start_version: u64,
         keys: Vec<Vec<u8>>,
-    ) -> Asking<Vec<CheckSecondaryLocksResponse>> {
+    ) -> RemoteCall<Vec<CheckSecondaryLocksResponse>> {
         let this = self.clone();
         let keys = keys.into_iter().map(Into::into).collect();
         let request = CheckSecondaryLocksRequest { context: None, keys, start_version };
@@ -103,7 +104,7 @@ impl Elsewhere for Detours {
         })
     }
 
-    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> Asking<()> {
+    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> RemoteCall<()> {
         let this = self.clone();
         let request = BatchRollbackRequest { context: None, start_version, keys: vec![key.into()] };
         Box::pin(async move {
@@ -112,14 +113,17 @@ impl Elsewhere for Detours {
         })
     }
 
-    fn check_txn_status(&self, request: CheckTxnStatusRequest) -> Asking<CheckTxnStatusResponse> {
+    fn check_txn_status(
+        &self,
+        request: CheckTxnStatusRequest,
+    ) -> RemoteCall<CheckTxnStatusResponse> {
         let this = self.clone();
         Box::pin(async move {
             Ok(this.first_answer(&request, this.regions.check_txn_status(&request)).await)
         })
     }
 
-    fn resolve_locks(&self, request: ResolveLockRequest) -> Asking<()> {
+    fn resolve_locks(&self, request: ResolveLockRequest) -> RemoteCall<()> {
         let this = self.clone();
         Box::pin(async move {
             let answer = this.first_answer(&request, this.regions.resolve_lock(&request)).await;

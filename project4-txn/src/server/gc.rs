@@ -13,7 +13,7 @@ use multiraft::raftstore::server::Pd;
 use proto::kvrpcpb::{Context, GcRequest, ScanLockRequest};
 use raftkv::RegionId;
 use standalone::engine::{CF_WRITE, Direction};
-use standalone::server::Stop;
+use standalone::server::{Beats, CancellationToken};
 use standalone::{Storage, StorageReader as _};
 use tokio::task::consume_budget;
 
@@ -34,9 +34,9 @@ pub(super) async fn collect<S: Storage>(
     concurrency: Concurrency,
     leaderships: Leaderships,
     pd: Pd,
-    stop: Stop,
+    stop: CancellationToken,
 ) {
-    let mut beats = stop.beats(SAFE_POINT_POLL_INTERVAL);
+    let mut beats = Beats::new(stop, SAFE_POINT_POLL_INTERVAL);
     while beats.wait().await {
         let safe_point = match safe_point(&pd).await {
             Ok(safe_point) => safe_point,

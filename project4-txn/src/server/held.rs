@@ -1,4 +1,4 @@
-//! Gauges for what requests and leaderships hold in a store's memory.
+//! Gauges for a store's latches, lock waits and other memory of requests and leaderships.
 //!
 //! Each of these things ends with its request, or soon after an election. So on an idle store every
 //! gauge is 0, and one that stays above 0 shows a leak.

@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 use multiraft::raftstore::server::Pd;
 use standalone::Storage;
 use standalone::pd::{PdService, Topology};
-use standalone::server::Stop;
+use standalone::server::{Beats, CancellationToken};
 use tokio::sync::watch;
 
 use super::last_timestamp::LastTimestamp;
@@ -35,11 +35,16 @@ use crate::concurrency::{Oracle, TimestampFuture, horizon_at};
 const ORACLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Raises the horizon regularly until the store stops.
-pub(super) async fn follow(concurrency: Concurrency, pd: Pd, mut seen: LastTimestamp, stop: Stop) {
+pub(super) async fn follow(
+    concurrency: Concurrency,
+    pd: Pd,
+    mut seen: LastTimestamp,
+    stop: CancellationToken,
+) {
     // The oracle's last answer, and its arrival on a clock that runs at the same speed.
     let last = watch::Sender::new(None);
     let asking = async {
-        let mut beats = stop.clone().beats(ORACLE_POLL_INTERVAL);
+        let mut beats = Beats::new(stop.clone(), ORACLE_POLL_INTERVAL);
         while beats.wait().await {
             seen.report(&pd).await;
             if let Ok(ts) = timestamp(&pd).await {
@@ -51,7 +56,7 @@ pub(super) async fn follow(concurrency: Concurrency, pd: Pd, mut seen: LastTimes
     };
     // A silent scheduler must not delay this, because a new leader takes the time from the horizon.
     let counting = async {
-        let mut beats = stop.clone().beats(ORACLE_POLL_INTERVAL);
+        let mut beats = Beats::new(stop.clone(), ORACLE_POLL_INTERVAL);
         while beats.wait().await {
             let Some((ts, received_at)) = *last.borrow() else { continue };
             let passed = u64::try_from(received_at.elapsed().as_millis()).unwrap_or(u64::MAX);

@@ -9,14 +9,15 @@
 //! collected garbage up to a safe point that this store does not know.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use multiraft::raftstore::server::Pd;
+use parking_lot::Mutex;
 use proto::kvrpcpb::Context;
 use proto::pdpb::{GetGcSafePointRequest, TsoRequest};
 use raftkv::observer::{PeerObserver, PeerView};
-use standalone::server::Stop;
+use standalone::server::CancellationToken;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 use tonic::Status;
@@ -50,19 +51,14 @@ impl Leaderships {
         Leaderships { concurrency, state: Arc::default(), new_leadership: Arc::default() }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        // No code panics while it holds the mutex.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the regions that this store leads, as far as it knows.
     pub(super) fn all(&self) -> Vec<PeerView> {
-        self.state().led.values().cloned().collect()
+        self.state.lock().led.values().cloned().collect()
     }
 
     /// Returns a region if this store leads it.
     pub(super) fn get(&self, region: u64) -> Option<PeerView> {
-        self.state().led.get(&region).cloned()
+        self.state.lock().led.get(&region).cloned()
     }
 
     /// Learns the scheduler's safe point and returns a new timestamp.
@@ -75,11 +71,11 @@ impl Leaderships {
     }
 
     /// Brings new regions into sync, until the store stops.
-    pub(super) async fn synchronise(self, pd: Pd, stop: Stop) {
+    pub(super) async fn synchronise(self, pd: Pd, stop: CancellationToken) {
         let forever = async {
             loop {
                 self.new_leadership.notified().await;
-                let fresh = std::mem::take(&mut self.state().terms_awaiting_timestamp);
+                let fresh = std::mem::take(&mut self.state.lock().terms_awaiting_timestamp);
                 // The timestamp is requested now, after all these leaderships have begun.
                 let ts = insist(|| self.catch_up(&pd)).await;
                 for (region, term) in fresh {
@@ -88,7 +84,7 @@ impl Leaderships {
             }
         };
         tokio::select! {
-            () = stop.stopped() => {}
+            () = stop.cancelled_owned() => {}
             () = forever => {}
         }
     }
@@ -97,7 +93,7 @@ impl Leaderships {
 impl PeerObserver for Leaderships {
     fn changed(&mut self, view: &PeerView) {
         let region = &view.region;
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if !view.is_leader {
             state.led.remove(&region.id);
             return;

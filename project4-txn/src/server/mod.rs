@@ -15,12 +15,13 @@
 //!   against a scheduler that was restored from an older copy.
 //! - `regions`: calls about regions, such as a split.
 //! - `shortage`: the writes that a store refuses while it is short of disk space.
-//! - `portions`: scans and batch gets with large answers.
+//! - `large_reads`: scans and batch gets with large answers.
 //! - `measured`: the duration of client calls.
-//! - `held`: gauges for what requests and leaderships hold in memory.
+//! - `held`: gauges for the memory of requests and leaderships.
+//! - `availability`: the regions that answer a read.
 //! - [`Watch`]: the state of a running store, for the dashboard and for debugging.
 //! - [`Playground`]: a scheduler and some stores in one process, for `tinykv playground`.
-//! - [`Solo`]: one store on one disk without a Raft log, with project 1's PD, for `tinykv
+//! - [`start_solo`]: one store on one disk without a Raft log, with project 1's PD, for `tinykv
 //!   playground --stores 1`. It needs only projects 1 and 4, so it runs before projects 2 and 3 are
 //!   written.
 //! - [`Part`]: the stages that each part of the program needs.
@@ -30,6 +31,7 @@
 //! If its leadership can change, use [`Concurrency::in_cluster`](crate::Concurrency::in_cluster),
 //! and report the changes to a clone of it.
 
+mod availability;
 mod cluster;
 mod connections;
 mod deadlocks;
@@ -37,11 +39,11 @@ mod detours;
 mod gc;
 mod held;
 mod horizon;
+mod large_reads;
 mod last_timestamp;
 mod leaderships;
 pub mod measured;
 mod playground;
-mod portions;
 mod regions;
 mod remote_regions;
 mod service;
@@ -52,11 +54,12 @@ mod timer;
 mod tracked;
 mod watch;
 
+pub use availability::ANSWER_TIMEOUT;
 pub use cluster::start_store;
 pub use leaderships::timestamp;
 pub use playground::{LostStore, Pages, Playground, PlaygroundConfig, Slot, State, unknown_store};
 pub use service::TxnService;
-pub use solo::{Config, Solo};
+pub use solo::start_solo;
 pub use stages::Part;
 pub use timer::TokioTimer;
 pub use watch::Watch;

@@ -43,8 +43,8 @@ use proto::tikvpb::batch_commands_response::response::Cmd as Answered;
 use proto::tikvpb::tikv_server::{Tikv, TikvServer};
 use proto::tikvpb::{BatchCommandsRequest, BatchCommandsResponse};
 use standalone::server::{
-    Call, Commands, GrpcService, MAX_REQUEST_LEN, Stop, TikvService, answer_commands, status_of,
-    time_limit_of, with_commands,
+    Call, CancellationToken, Commands, GrpcService, MAX_REQUEST_LEN, TikvService, answer_commands,
+    status_of, time_limit_of, with_commands,
 };
 use standalone::{Error, Storage};
 use tokio::time::timeout;
@@ -52,8 +52,8 @@ use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::detours::of_detour;
+use super::large_reads;
 use super::measured::time_command;
-use super::portions;
 use super::regions::Regions;
 use super::remote_regions::AllRegions;
 use super::shortage::Refusal;
@@ -73,7 +73,7 @@ pub struct TxnService<S> {
     regions: Option<Arc<Regions>>,
     tracker: Option<Tracker>,
     call_seconds: Option<HistogramVec>,
-    stop: Stop,
+    stop: CancellationToken,
 }
 
 impl<S> Clone for TxnService<S> {
@@ -92,7 +92,7 @@ impl<S> Clone for TxnService<S> {
 
 impl<S: Storage> TxnService<S> {
     /// Creates the service from these handlers. Its streams end at `stop`.
-    pub fn new(raw: TikvService<S>, txn: TxnApi<S>, stop: Stop) -> Self {
+    pub fn new(raw: TikvService<S>, txn: TxnApi<S>, stop: CancellationToken) -> Self {
         TxnService {
             raw: Arc::new(raw),
             txn,
@@ -305,7 +305,7 @@ impl<S: Storage> Tikv for TxnService<S> {
     }
 
     async fn kv_batch_get(&self, request: Request<BatchGetRequest>) -> Answer<BatchGetResponse> {
-        let read = |r, call| portions::batch_get(self.reading(), r, call);
+        let read = |r, call| large_reads::batch_get(self.reading(), r, call);
         self.answer(Part::Transactions, request, read).await.map(repeat_error)
     }
 
@@ -313,7 +313,7 @@ impl<S: Storage> Tikv for TxnService<S> {
         let caller = Caller::of(&request);
         let scan = |r, call: Call| async move {
             caller.check_scan(&self.txn, &r).await?;
-            call.clone().scan(portions::scan(self.reading(), r, call)).await
+            call.clone().scan(large_reads::scan(self.reading(), r, call)).await
         };
         self.answer(Part::Recovery, request, scan).await
     }

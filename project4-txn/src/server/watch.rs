@@ -1,18 +1,21 @@
 //! The state of a running store, for the dashboard and for debugging.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use multiraft::raftstore::PeerReport;
 use multiraft::raftstore::server::{Inputs, Order};
+use parking_lot::Mutex;
 use prometheus::Registry;
 use prometheus::proto::MetricFamily;
 use proto::kvrpcpb::ScanLockRequest;
 use raftkv::RaftStorage;
 use raftkv::server::Input;
-use standalone::server::{Stop, SystemClock};
+use standalone::server::{CancellationToken, SystemClock};
 use tokio::sync::oneshot;
 
+use super::availability::Availability;
 use super::leaderships::{Leaderships, context};
 use super::regions::bounds;
 use super::stages::Part;
@@ -31,11 +34,12 @@ const MAX_COUNTED_LOCKS_PER_REGION: u32 = 256;
 #[derive(Clone)]
 pub struct Watch {
     pub(super) store_id: u64,
-    pub(super) stop: Stop,
+    pub(super) stop: CancellationToken,
     pub(super) registry: Registry,
     pub(super) inputs: Inputs,
     pub(super) leaderships: Leaderships,
     pub(super) txn: TxnApi<Tracked<RaftStorage<Inputs>>>,
+    pub(super) availability: Availability,
     /// A mutex, because several users may look at once. It is locked only to copy the value.
     pub(super) last_lock_count: Arc<Mutex<Option<(Instant, u64)>>>,
 }
@@ -47,7 +51,7 @@ impl Watch {
     }
 
     /// Returns the signal that the store is stopping.
-    pub fn stop(&self) -> Stop {
+    pub fn stop(&self) -> CancellationToken {
         self.stop.clone()
     }
 
@@ -63,6 +67,12 @@ impl Watch {
         told.await.unwrap_or_default()
     }
 
+    /// Returns for the region of each of these peers whether this store leads it, and answers its
+    /// reads. Call this about once a second.
+    pub fn serves(&self, peers: &[PeerReport]) -> BTreeMap<u64, bool> {
+        self.availability.check(peers)
+    }
+
     /// Returns the number of locks whose time to live has expired, in the regions that this store
     /// leads. Their clients are probably gone. The count covers at most 64 regions and 256 locks in
     /// each, and may be a few seconds old.
@@ -71,7 +81,7 @@ impl Watch {
         if Part::Transactions.require().is_err() {
             return 0;
         }
-        let known = *self.last_lock_count.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = *self.last_lock_count.lock();
         if let Some((at, count)) = known
             && at.elapsed() < MAX_LOCK_COUNT_AGE
         {
@@ -98,8 +108,7 @@ impl Watch {
             });
             count += over.count() as u64;
         }
-        *self.last_lock_count.lock().unwrap_or_else(PoisonError::into_inner) =
-            Some((Instant::now(), count));
+        *self.last_lock_count.lock() = Some((Instant::now(), count));
         count
     }
 }

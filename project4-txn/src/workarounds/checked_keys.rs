@@ -1,4 +1,4 @@
-//! The lock on a key that the Rust client has only checked.
+//! Locks a key that the Rust client only checks, because that client commits it nevertheless.
 //!
 //! After `insert` and `delete`, a key is only checked, and gets no lock. But this client also makes
 //! it the primary or a secondary, and commits it. Without a lock, that commit fails for all keys of

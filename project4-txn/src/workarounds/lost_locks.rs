@@ -1,4 +1,4 @@
-//! The record that stops an owner whose pessimistic lock was taken away.
+//! Makes a transaction fail if another client has removed its pessimistic lock.
 //!
 //! TiKV removes an expired pessimistic lock without a record. The owner's prewrite then finds that
 //! the lock is gone, and fails if the key was written meanwhile. But the Rust client locks the key

@@ -1,4 +1,5 @@
-//! Recognizes the sender of a request, and refuses the ranges that it would take for whole.
+//! Recognizes the client that has sent a request. Refuses a range that reaches beyond its region, if
+//! that client would not notice the missing part.
 
 use proto::kvrpcpb::{DeleteRangeRequest, ScanRequest};
 use standalone::Storage;

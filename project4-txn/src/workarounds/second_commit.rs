@@ -90,7 +90,7 @@ impl<S: Storage> Handlers<S> {
                     keys: request.secondaries.clone(),
                     ..Default::default()
                 };
-                let resolved = match self.api.resolve_elsewhere(&secondaries).await {
+                let resolved = match self.api.resolve_in_other_region(&secondaries).await {
                     Some(resolved) => resolved,
                     None => Box::pin(self.resolve_by_primary(secondaries)).await.map(drop),
                 };

@@ -1,9 +1,9 @@
 //! Connects the test suites to this crate.
 
 pub mod coordinator;
-mod elsewhere;
 mod entry_node;
 pub mod node;
+mod other_regions;
 // Project 3's store, with the support code of its own tests. `serve.rs` adds the transactional
 // calls.
 mod serve;

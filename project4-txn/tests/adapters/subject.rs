@@ -20,7 +20,7 @@ use txn_suite::harness::protocol::{
     Backend, CFS, Cf, Change, Effect, Fact, Input, Question, Step, Trouble, Txn,
 };
 
-use super::elsewhere::RegionPerKey;
+use super::other_regions::RegionPerKey;
 use super::time::ManualTime;
 use super::tricky::{Inner, Tricky};
 
@@ -112,7 +112,8 @@ impl Open {
                 self.concurrency.sync(region, leadership, ts.into());
                 if self.storage.become_replica(region) {
                     let (api, context) = (self.api.clone(), self.storage.context());
-                    self.api = api.clone().with_elsewhere(Arc::new(RegionPerKey { api, context }));
+                    self.api =
+                        api.clone().with_other_regions(Arc::new(RegionPerKey { api, context }));
                 }
                 self.go_on(done())
             }

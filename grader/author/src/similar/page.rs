@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use grader::grading::report::html;
-use grader::student::list::count;
+use grader::model::plural::count;
 
 use super::closest::{List, Row};
 use super::corpus::{Corpus, Work};

@@ -6,8 +6,8 @@ use std::path::Path;
 use anyhow::Result;
 use grader::grading::report::fit::wrap;
 use grader::grading::report::paint::Paint;
+use grader::model::plural::count;
 use grader::model::private_files;
-use grader::student::list::count;
 use serde::Serialize;
 
 use super::Similar;

@@ -14,9 +14,9 @@ use std::collections::BTreeMap;
 use anyhow::{Context, Result, bail};
 use grader::model::course::{Course, Stage};
 use grader::model::markers;
+use grader::model::plural::count;
 use grader::model::tree::Files;
 use grader::model::workspace::Workspace;
-use grader::student::list::count;
 use serde::Deserialize;
 
 use super::{Bug, Finding, HuntResult, Patch};

@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use grader::grading::report::fit::wrap;
 use grader::grading::report::paint::Paint;
 use grader::grading::report::table::seconds;
-use grader::student::list::count;
+use grader::model::plural::count;
 use serde::Serialize;
 use std::path::Path;
 

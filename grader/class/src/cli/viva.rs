@@ -11,7 +11,8 @@ use grader::grading::report::progress::Progress;
 use grader::model::course::Stage;
 use grader::model::tree::Files;
 
-use super::{How, here, say};
+use super::flags::How;
+use super::{here, say};
 use crate::run::workshop;
 use crate::text::printable_lines;
 use crate::{inbox, tracks};

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use grader::model::given::some;
+use grader::model::given::abbreviate;
 
 use super::printed::{RECORD, Record};
 use crate::text::printable;
@@ -46,7 +46,7 @@ impl Neighbours {
         let mut text = String::new();
         let repeated = new.change_titles().filter(|title| self.titles.contains(*title));
         let repeated = Vec::from_iter(repeated.map(|title| format!("{title:?}")));
-        let names = some(&Vec::from_iter(&self.names));
+        let names = abbreviate(&Vec::from_iter(&self.names));
         if !repeated.is_empty() {
             let repeated = repeated.join(", ");
             text += &format!(

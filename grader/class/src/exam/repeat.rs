@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use grader::model::given::some;
+use grader::model::given::abbreviate;
 
 use super::printed::{Options, Paper, Record};
 use super::secret::normal_key;
@@ -139,7 +139,7 @@ fn name(paper: &Paper) -> &str {
 }
 
 fn list(texts: &BTreeSet<String>) -> String {
-    some(&Vec::from_iter(texts))
+    abbreviate(&Vec::from_iter(texts))
 }
 
 /// Returns a line for each option that differs.

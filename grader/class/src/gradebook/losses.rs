@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use grader::model::given::some;
+use grader::model::given::abbreviate;
 
 use super::Options;
 use super::manual::{Directory, Kind};
@@ -44,7 +44,8 @@ impl<'a> Plan<'a> {
             }
         }
         let out_of = self.book.rules.out_of;
-        self.stops.extend(lost.iter().map(|(place, what)| describe(place, &some(what), out_of)));
+        self.stops
+            .extend(lost.iter().map(|(place, what)| describe(place, &abbreviate(what), out_of)));
         self.stops.extend(self.lost_lateness(earlier));
         if options.out_of.is_none() {
             self.stops.extend(self.outdated_scale(earlier));
@@ -131,7 +132,7 @@ impl<'a> Plan<'a> {
         let is_lost = old.reports_lateness() && !has_source && !late.is_empty();
         (is_lost && self.penalty() > 0.0).then(|| format!(
             "the roster says nothing about lateness, but the earlier one had late days for {}; use the same kind of export, or add a column `late days`",
-            some(&late)
+            abbreviate(&late)
         ))
     }
 }

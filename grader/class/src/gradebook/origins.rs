@@ -9,7 +9,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use grader::model::given::some;
+use grader::model::given::abbreviate;
 use serde::{Deserialize, Serialize};
 
 use super::manual::{self, Kind, Manual};
@@ -161,7 +161,7 @@ impl Gradebook {
         let mut edits = Vec::new();
         for (verb, these, those) in [("now has", &present, &saved), ("lacks", &saved, &present)] {
             let rows: Vec<&String> = these.iter().filter(|row| !those.contains(row)).collect();
-            edits.extend((!rows.is_empty()).then(|| format!("it {verb} {}", some(&rows))));
+            edits.extend((!rows.is_empty()).then(|| format!("it {verb} {}", abbreviate(&rows))));
         }
         (!edits.is_empty()).then(|| edits.join(", and "))
     }

@@ -5,7 +5,7 @@
 //! folder's first run are dealt out in turn, which gives shards of equal size. A later student goes
 //! by a hash of the id, which does not depend on who else has joined, or when.
 
-use grader::model::given::some;
+use grader::model::given::abbreviate;
 
 use super::Gradebook;
 use crate::inbox::Entry;
@@ -28,7 +28,7 @@ impl Gradebook {
     pub(crate) fn listed_once(&self, other: &Gradebook) -> Option<String> {
         let ids = self.entries.iter().chain(&other.entries).map(|entry| entry.id.as_str());
         let ids: Vec<&str> = ids.filter(|id| self.lists(id) != other.lists(id)).collect();
-        (!ids.is_empty()).then(|| some(&ids))
+        (!ids.is_empty()).then(|| abbreviate(&ids))
     }
 
     /// Returns a student for whom another shard's download has other files. The late days of the

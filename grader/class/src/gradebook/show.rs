@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use grader::model::course::Stage;
-use grader::model::given::some;
-use grader::student::list::count;
+use grader::model::given::abbreviate;
+use grader::model::plural::count;
 
 use super::manual::Word;
 use super::plan::{Plan, Row};
@@ -58,7 +58,7 @@ impl Plan<'_> {
             ("with added points", ids(|row| !row.added.is_empty())),
             ("in doubt", ids(|row| !row.doubts.is_empty())),
         ] {
-            lines.extend((!ids.is_empty()).then(|| format!("{what}: {}", some(&ids))));
+            lines.extend((!ids.is_empty()).then(|| format!("{what}: {}", abbreviate(&ids))));
         }
         let tables: Vec<&str> = self.book.rules.tables.iter().map(|table| &*table.name).collect();
         if tables.len() > 1 {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::path::Path;
 
-use grader::model::given::some;
+use grader::model::given::abbreviate;
 
 use super::Roster;
 use super::matching::{Matcher, Reading};
@@ -80,7 +80,7 @@ pub(crate) fn entries(roster: &Roster, files: &[File], submitters: &Submitters) 
     let known = roster.students.iter().map(|(row, student)| {
         let mut entry = latest(&owned.remove(row).unwrap_or_default(), submitters);
         if let Some(names) = possible.remove(row) {
-            let names = some(&Vec::from_iter(names));
+            let names = abbreviate(&Vec::from_iter(names));
             entry.flags.push(format!("{names} may be this student's work; rename or remove it"));
         }
         Entry { id: student.label.clone(), row: Some(*row), ..entry }
@@ -148,15 +148,17 @@ fn latest(all: &[(&File, Reading<'_>)], submitters: &Submitters) -> Entry {
     if owner.group.is_empty() && numbers.collect::<BTreeSet<_>>().len() > 1 {
         let names: Vec<_> = all.iter().map(|(file, _)| &file.entry.upload).collect();
         let why = "have different ids, so they may come from several people";
-        entry.flags.push(format!("{} {why}; remove those that should not count", some(&names)));
+        entry
+            .flags
+            .push(format!("{} {why}; remove those that should not count", abbreviate(&names)));
     } else if !unused.is_empty() && (unordered || mixed) {
         entry.flags.push(format!(
             "the names do not show whether {} is later than {}; remove the entries that should not count",
             entry.upload,
-            some(&unused)
+            abbreviate(&unused)
         ));
     } else if !unused.is_empty() {
-        let choice = format!("{} was graded, and not {}", entry.upload, some(&unused));
+        let choice = format!("{} was graded, and not {}", entry.upload, abbreviate(&unused));
         let which = if time == last { "" } else { " with code" };
         entry.notes.push(format!("the latest attempt{which} counts: {choice}"));
     }

@@ -44,7 +44,7 @@ impl Grading<'_> {
         let (ready, replaced) = self.mend(package, theirs, failure, score)?;
         score.flags.push(format!(
             "{package} does not compile ({first:.200}); it was graded without {}",
-            grader::model::given::some(&replaced)
+            grader::model::given::abbreviate(&replaced)
         ));
         note.mended = replaced.iter().map(|file| self.describe(package, file)).collect();
         score.builds.push(note);

@@ -17,7 +17,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use grader::model::given::{self, some};
+use grader::model::given::{self, abbreviate};
 use grader::model::handed_in;
 use grader::model::tree::{self, Files};
 use grader::model::{holes, included, track};
@@ -203,7 +203,8 @@ impl Layout {
         });
         if !agree {
             let tops: Vec<String> = copies.keys().map(|top| format!("./{top}")).collect();
-            let why = format!("it contains more than one copy of the course, in {}", some(&tops));
+            let why =
+                format!("it contains more than one copy of the course, in {}", abbreviate(&tops));
             if !copies.keys().all(|other| other.starts_with(top)) {
                 return Err(format!("{why}; please hand in only one"));
             }
@@ -289,22 +290,24 @@ impl Layout {
             }
         }
         if !moved.is_empty() {
-            found.notes.push(format!("files were recognized by their content: {}", some(&moved)));
+            found
+                .notes
+                .push(format!("files were recognized by their content: {}", abbreviate(&moved)));
         }
         if !unknown.is_empty() {
             unknown.dedup();
-            found.notes.push(format!("not part of a project crate: {}", some(&unknown)));
+            found.notes.push(format!("not part of a project crate: {}", abbreviate(&unknown)));
         }
         if !possible_tasks.is_empty() {
             found.flags.push(format!(
                 "a file has the name of a file with holes, but its content does not show its \
                  place: {}. It may not have been graded; please hand in the zip of `cargo grade \
                  pack`",
-                some(&possible_tasks)
+                abbreviate(&possible_tasks)
             ));
         }
         if !doubts.is_empty() {
-            found.flags.push(format!("it has two versions of a file: {}", some(&doubts)));
+            found.flags.push(format!("it has two versions of a file: {}", abbreviate(&doubts)));
         }
         Ok(())
     }
@@ -314,7 +317,7 @@ impl Layout {
         let content = match names[..] {
             [] => "and no other files outside of `target` and hidden folders".into(),
             _ if !scan.closed.is_empty() => format!("in its first {NESTING} levels of archives"),
-            _ => format!("only {}", some(&names)),
+            _ => format!("only {}", abbreviate(&names)),
         };
         format!(
             "it has no source of any project crate, {content}; please hand in a zip that contains {}",

@@ -1,24 +1,15 @@
 //! Tests that the students' crates and the course's own are built into separate folders. This must
-//! hold for every layout of cargo's target folder, and for every location that a user can
-//! configure.
+//! hold for every location of cargo's target folder that a user can configure.
 //!
 //! The classes run without a sandbox. The tests look at the content of the folders.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 
 use grader::model::tree;
 
 use crate::bases::two_projects;
 use crate::support::{Class, LIB, whole};
-
-/// Turns on the folder layout of cargo 1.100 in earlier versions that support it.
-const NEW_LAYOUT: [(&str, &str); 2] = [
-    ("__CARGO_TEST_CHANNEL_OVERRIDE_DO_NOT_USE_THIS", "nightly"),
-    ("CARGO_UNSTABLE_BUILD_DIR_NEW_LAYOUT", "true"),
-];
 
 /// Inserts a text into a solution, so that its compiled form can be recognized.
 fn mark(class: &mut Class, file: &str, before: &str, mark: &str) {
@@ -36,29 +27,8 @@ fn holding(folder: &Path, bytes: &str) -> Vec<String> {
     files.filter(|(_, content)| holds(content)).map(|(name, _)| name).collect()
 }
 
-/// Creates a toolchain whose cargo has the new layout even with an empty environment, as in the
-/// sandbox.
-fn new_toolchain(class: &Class) -> PathBuf {
-    let sysroot = Command::new("rustc").args(["--print", "sysroot"]).output().unwrap().stdout;
-    let sysroot = String::from_utf8(sysroot).unwrap().trim().to_owned();
-    let own = class.path("toolchain");
-    let set: Vec<String> =
-        NEW_LAYOUT.iter().map(|(name, value)| format!("{name}={value}")).collect();
-    let cargo = format!("export {}\nexec '{sysroot}/bin/cargo' \"$@\"", set.join(" "));
-    let rustc = format!(
-        "if [ \"$*\" = '--print sysroot' ]; then echo '{}'; else exec '{sysroot}/bin/rustc' \"$@\"; fi",
-        own.display()
-    );
-    fs::create_dir_all(own.join("bin")).unwrap();
-    for (name, script) in [("cargo", cargo), ("rustc", rustc)] {
-        let path = own.join("bin").join(name);
-        fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
-    }
-    own.join("bin")
-}
-
-fn no_sandbox_holds_the_graded_solution(new_layout: bool) {
+#[test]
+fn no_sandbox_holds_the_graded_solution() {
     let mut class = two_projects();
     mark(&mut class, LIB, "stored_under_this_key.cloned()", "the solution below");
     mark(&mut class, "top/src/lib.rs", "all_that_there_are * 2", "the solution above");
@@ -66,11 +36,6 @@ fn no_sandbox_holds_the_graded_solution(new_layout: bool) {
     let (folder, out) = (class.path("in"), class.path("out"));
     let mut command =
         class.command(&[folder.to_str().unwrap(), "--out", out.to_str().unwrap(), "--no-sandbox"]);
-    if new_layout {
-        let path = std::env::var("PATH").unwrap();
-        command.env("PATH", format!("{}:{path}", new_toolchain(&class).display()));
-        command.envs(NEW_LAYOUT);
-    }
     let output = command.output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     assert_eq!(class.score("right").points, 20.0);
@@ -84,16 +49,6 @@ fn no_sandbox_holds_the_graded_solution(new_layout: bool) {
     assert!(below.iter().all(|file| file.starts_with("kv/")), "{below:?}");
     let judges = class.path("course/target/grade/class/judges");
     assert_eq!(holding(&judges, "the solution below"), [""; 0]);
-}
-
-#[test]
-fn no_sandbox_holds_the_graded_solution_in_the_old_layout() {
-    no_sandbox_holds_the_graded_solution(false);
-}
-
-#[test]
-fn no_sandbox_holds_the_graded_solution_in_the_new_layout() {
-    no_sandbox_holds_the_graded_solution(true);
 }
 
 #[test]

@@ -21,7 +21,7 @@ use proto::pdpb::UpdateGcSafePointRequest;
 use standalone::latches::Latches;
 use standalone::raw::{MAX_KEY_LEN, MAX_VALUE_LEN, RawApi};
 use standalone::server::net::Listener;
-use standalone::server::{Stop, SystemClock, TikvService};
+use standalone::server::{CancellationToken, SystemClock, TikvService};
 use standalone::storage::MemStorage;
 use tonic::transport::Channel;
 use txn::mvcc::{Lock, LockKind};
@@ -209,7 +209,7 @@ async fn clients_read_the_refusal_of_a_full_store() {
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_read_a_lock_that_is_only_in_memory() {
     let (storage, latches) = (Arc::new(MemStorage::default()), Latches::new());
-    let (concurrency, stop) = (Concurrency::new(), Stop::new());
+    let (concurrency, stop) = (Concurrency::new(), CancellationToken::new());
     let raw = RawApi::new(storage.clone(), latches.clone(), Arc::new(SystemClock));
     let txn = TxnApi::new(storage, latches, concurrency.clone(), Arc::new(TokioTimer));
     let service = TxnService::new(TikvService::new(raw), txn, stop.clone());

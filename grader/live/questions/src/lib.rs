@@ -51,7 +51,7 @@ mod project3 {
 #[allow(dead_code, reason = "a question needs only some of the subjects")]
 #[path = "../../../../project4-txn/tests/adapters"]
 mod project4 {
-    mod elsewhere;
+    mod other_regions;
     pub mod subject;
     mod time;
     mod tricky;

@@ -8,7 +8,7 @@
 mod project2;
 #[path = "../../../../project4-txn/tests/adapters"]
 mod project4 {
-    mod elsewhere;
+    mod other_regions;
     pub mod subject;
     mod time;
     mod tricky;

@@ -15,7 +15,7 @@ use proto::metapb::Region;
 use sim::executor::Executor;
 use sim::failure::Failure;
 use standalone::latches::Latches;
-use txn::api::{Asking, Elsewhere};
+use txn::api::{OtherRegions, RemoteCall};
 use txn::concurrency::{Oracle, TimestampFuture};
 use txn::{Concurrency, TimeStamp, TxnApi, Workarounds};
 use txn_suite::harness::rows::encode;
@@ -87,7 +87,7 @@ impl Cluster {
             let storage = Arc::new(Replicas { store, regions, refuses_once: false.into() });
             let timer = Arc::new(net.time.clone());
             let api = TxnApi::new(storage.clone(), Latches::new(), concurrency.clone(), timer)
-                .with_elsewhere(Arc::new(net.of(Sender::Store)));
+                .with_other_regions(Arc::new(net.of(Sender::Store)));
             let server = Server { api, workarounds: Workarounds::default() };
             (store, Store { server, storage, concurrency, syncs_at: BTreeMap::new() })
         };
@@ -167,12 +167,12 @@ impl Cluster {
 }
 
 /// The calls between stores use the same network as the clients.
-impl Elsewhere for Net {
+impl OtherRegions for Net {
     fn check_secondary_locks(
         &self,
         start_version: u64,
         keys: Vec<Vec<u8>>,
-    ) -> Asking<Vec<CheckSecondaryLocksResponse>> {
+    ) -> RemoteCall<Vec<CheckSecondaryLocksResponse>> {
         let net = self.clone();
         Box::pin(async move {
             let mut answers = Vec::new();
@@ -185,12 +185,15 @@ impl Elsewhere for Net {
         })
     }
 
-    fn check_txn_status(&self, request: CheckTxnStatusRequest) -> Asking<CheckTxnStatusResponse> {
+    fn check_txn_status(
+        &self,
+        request: CheckTxnStatusRequest,
+    ) -> RemoteCall<CheckTxnStatusResponse> {
         let net = self.clone();
         Box::pin(async move { Ok(net.insist(region_of(&request.primary_key), request).await) })
     }
 
-    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> Asking<()> {
+    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> RemoteCall<()> {
         let (net, region) = (self.clone(), region_of(&key));
         let request = BatchRollbackRequest { context: None, start_version, keys: vec![key.into()] };
         Box::pin(async move {
@@ -198,7 +201,7 @@ impl Elsewhere for Net {
         })
     }
 
-    fn resolve_locks(&self, request: ResolveLockRequest) -> Asking<()> {
+    fn resolve_locks(&self, request: ResolveLockRequest) -> RemoteCall<()> {
         let net = self.clone();
         Box::pin(async move {
             for (region, keys) in by_region(request.keys.clone()) {

@@ -55,7 +55,7 @@ mod stories;
 #[allow(dead_code, reason = "these tests use the parts of the graded store, not the whole")]
 #[path = "../../../../project4-txn/tests/adapters"]
 mod project4 {
-    mod elsewhere;
+    mod other_regions;
     pub mod subject;
     pub mod time;
     pub mod tricky;

@@ -15,8 +15,8 @@ use crate::grading::verdict::{Status, World};
 use crate::grading::{last_call, lint, milestones};
 use crate::model::course::{Course, Hole};
 use crate::model::holes::{Holes, State};
+use crate::model::plural::count;
 use crate::model::track;
-use crate::student::list::count;
 
 /// The data that an explanation needs in addition to the report.
 #[derive(Debug)]

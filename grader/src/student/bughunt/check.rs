@@ -10,8 +10,8 @@ use crate::grading::report::paint::Paint;
 use crate::grading::report::progress::Progress;
 use crate::grading::verdict::Status;
 use crate::model::course::Course;
+use crate::model::plural::count;
 use crate::model::workspace::Workspace;
-use crate::student::list::count;
 
 /// The result of a check.
 #[derive(Debug)]

@@ -19,10 +19,10 @@ use crate::model::base::{Base, CutBody};
 use crate::model::checkpoint::{Solved, name_stages};
 use crate::model::course::{Course, Hole, Stage};
 use crate::model::cut;
+use crate::model::plural::count;
 use crate::model::track;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
-use crate::student::list::count;
 
 /// Restores the original bodies of a hole. Returns the message for the student.
 ///

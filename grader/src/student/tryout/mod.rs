@@ -182,7 +182,7 @@ pub(crate) fn run(
         }
     };
     if stay {
-        crate::grading::watch::release_own_program(workspace);
+        crate::student::watch::release_own_program(workspace);
         say(&invitation(&scene.rig, &addresses, system, &workspace.root));
         // Without a terminal, there may be no input. Then only a signal ends the run.
         while !matches!(stdin().read_line(&mut String::new()), Ok(1..)) {

@@ -17,10 +17,10 @@ use crate::grading::report::Standing;
 use crate::grading::report::progress::Progress;
 use crate::model::base::{BASE, Base};
 use crate::model::holes::stage_of;
+use crate::model::plural::count;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 use crate::model::{holes, markers, outline};
-use crate::student::list::count;
 use crate::student::solved;
 
 /// The sources that a checkpoint decides. `None` removes a file.

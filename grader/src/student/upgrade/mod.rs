@@ -22,8 +22,7 @@
 //!   If the newer release changes such a file, that is a conflict.
 
 mod adopt;
-mod apply;
-pub mod carried;
+pub(crate) mod apply;
 mod checkpoint;
 mod inherit;
 mod plan;
@@ -35,7 +34,7 @@ pub use apply::{apply, finish, prepare};
 pub use plan::{Choices, Conflict, Plan, plan};
 pub(crate) use settle::settle;
 
-use crate::student::list::count;
+use crate::model::plural::count;
 
 /// Describes the effects of a plan.
 pub(crate) fn render(plan: &Plan) -> String {

@@ -10,10 +10,10 @@ use super::checkpoint::{self, Taken};
 use super::inherit;
 use crate::model::base::{BASE, Base};
 use crate::model::cut::{self, Cut};
+use crate::model::plural::count;
 use crate::model::tree::{self, Files};
 use crate::model::workspace::Workspace;
 use crate::model::{given, guides, markers, track};
-use crate::student::list::count;
 
 /// The effects of an upgrade.
 #[derive(Debug, Default)]

@@ -134,7 +134,7 @@ impl Checksums {
     /// Checks the bytes that were read at `offset`.
     ///
     /// # Errors
-    /// An I/O error around [`Error::Corrupt`], because redb passes on no other kind.
+    /// An I/O error around [`Error::Corrupt`], which the engine unwraps again.
     pub(super) fn verify(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let is_damaged = |&(block, found): &Entry| {
             let mut known = lock(&self.known);

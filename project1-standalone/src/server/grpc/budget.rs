@@ -25,10 +25,11 @@
 
 use std::future::Future;
 use std::mem;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use prost::Message;
 use tokio::sync::{OwnedSemaphorePermit as Permit, Semaphore};
 use tonic::{Request, Status};
@@ -157,17 +158,13 @@ struct Answer {
 }
 
 impl Share {
-    fn answer(&self) -> MutexGuard<'_, Answer> {
-        self.answer.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Makes room for an answer of `len` bytes. Returns false if the call must run again.
     fn make_room(&self, len: usize) -> bool {
         let needed = len.saturating_sub(self.free_bytes).min(MAX_UNSENT_ANSWER_BYTES);
         if needed == 0 {
             return true;
         }
-        let mut answer = self.answer();
+        let mut answer = self.answer.lock();
         let more = needed.saturating_sub(answer.room.as_ref().map_or(0, Permit::num_permits));
         match (
             self.answer_bytes
@@ -201,7 +198,7 @@ impl Admitted {
             let (share, encoded) = (self.0.clone(), attempt(Call(Some(self.0.clone()))));
             let parts = async move {
                 let mut parts = vec![encoded.await?];
-                parts.append(&mut share.answer().appended_fields);
+                parts.append(&mut share.answer.lock().appended_fields);
                 let fits = share.make_room(parts.iter().map(Bytes::len).sum());
                 Ok(if fits { parts } else { Vec::new() })
             };
@@ -211,11 +208,11 @@ impl Admitted {
             } else {
                 parts.await
             };
-            let Answer { room, missed_bytes: missed, .. } = mem::take(&mut *self.0.answer());
+            let Answer { room, missed_bytes: missed, .. } = mem::take(&mut *self.0.answer.lock());
             let Some(missed) = missed else {
                 let len: usize = parts.iter().flatten().map(Bytes::len).sum();
                 let needed = len.saturating_sub(self.0.free_bytes);
-                self.0.answer().room =
+                self.0.answer.lock().room =
                     room.and_then(|mut room| room.split(needed.min(room.num_permits())));
                 return parts;
             };
@@ -223,7 +220,7 @@ impl Admitted {
             // A scan may need more than it had read. Doubling bounds the work that is repeated.
             let room =
                 wait_for(&self.0.answer_bytes, permits(2 * missed, MAX_UNSENT_ANSWER_BYTES)).await;
-            self.0.answer().room = Some(room);
+            self.0.answer.lock().room = Some(room);
         }
     }
 }
@@ -309,7 +306,7 @@ impl Call {
     /// Sets the encoded fields that are sent after those of the handler's answer.
     pub(super) fn append(&self, fields: Vec<Bytes>) {
         if let Some(share) = &self.0 {
-            share.answer().appended_fields = fields;
+            share.answer.lock().appended_fields = fields;
         }
     }
 }

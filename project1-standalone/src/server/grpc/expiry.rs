@@ -1,4 +1,4 @@
-//! The end of the certificate with which this process serves. After it, no new connection works.
+//! The date on which this server's certificate expires. After it, no new connection works.
 //! The log, the health service, the metrics and the dashboard all read it here.
 
 use std::sync::OnceLock;

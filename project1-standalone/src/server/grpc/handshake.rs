@@ -2,9 +2,10 @@
 //! a client, and the client often sees only a broken connection.
 
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig};
 use rustls_pki_types::pem::PemObject as _;
@@ -62,7 +63,7 @@ impl Handshakes {
     }
 
     fn may_warn(&self) -> bool {
-        let mut warned_at = self.warned_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warned_at = self.warned_at.lock();
         let is_due = warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL);
         if is_due {
             *warned_at = Some(Instant::now());

@@ -4,7 +4,7 @@
 //! asks before its first call. Both send no other request until the answer is SERVING. Without this
 //! service, a store would look dead to them after its first failure.
 //!
-//! The state follows the server's [`Stop`]: SERVING before the stop, and NOT_SERVING while the
+//! The state follows the server's [`CancellationToken`]: SERVING before the stop, and NOT_SERVING while the
 //! accepted calls finish. There is one state for the whole port, under the empty service name, as
 //! in TiKV.
 
@@ -15,21 +15,21 @@ use proto::health::{HealthCheckRequest, HealthCheckResponse};
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status};
 
-use crate::server::Stop;
+use crate::server::CancellationToken;
 
 /// The service `grpc.health.v1.Health` of a server that ends with `stop`.
 pub struct HealthService {
-    stop: Stop,
+    stop: CancellationToken,
 }
 
 impl HealthService {
     /// Creates the health service of the server that `stop` ends.
-    pub(crate) fn new(stop: Stop) -> Self {
+    pub(crate) fn new(stop: CancellationToken) -> Self {
         HealthService { stop }
     }
 
     fn status(&self) -> ServingStatus {
-        if self.stop.is_stopped() { ServingStatus::NotServing } else { ServingStatus::Serving }
+        if self.stop.is_cancelled() { ServingStatus::NotServing } else { ServingStatus::Serving }
     }
 }
 
@@ -67,7 +67,7 @@ impl Health for HealthService {
             (ServingStatus::ServiceUnknown, ServingStatus::ServiceUnknown)
         };
         // The stream ends with the server, because the server waits for open calls.
-        let stopped = self.stop.clone().stopped().map(move |()| Ok(answer(last)));
+        let stopped = self.stop.clone().cancelled_owned().map(move |()| Ok(answer(last)));
         let states = stream::iter([Ok(answer(first))]).chain(stopped.into_stream());
         Ok(Response::new(Box::pin(states)))
     }

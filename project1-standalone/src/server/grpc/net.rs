@@ -20,10 +20,10 @@ use super::health::{HealthService, about_health};
 use super::socket::IDLE_TIMEOUT;
 pub use super::socket::Socket;
 use super::unserved::Named;
-use crate::server::{GrpcService, Security, ServiceRouter, Stop, TimeLimit};
+use crate::server::{CancellationToken, GrpcService, Security, ServiceRouter, TimeLimit};
 use crate::{Error, Result};
 
-/// The time that accepted calls have to finish after the [`Stop`]. Clients wait for 2 s at most, so
+/// The time that accepted calls have to finish after the [`CancellationToken`]. Clients wait for 2 s at most, so
 /// a later answer would be useless.
 pub const GRACE: Duration = Duration::from_secs(3);
 
@@ -134,17 +134,17 @@ impl Listener {
     /// Every port also serves the health protocol, and answers with the call's name if `service`
     /// does not serve a call. Requests are checked against the memory limits before `service` sees
     /// them.
-    pub async fn serve<S: GrpcService>(self, service: S, stop: Stop) {
+    pub async fn serve<S: GrpcService>(self, service: S, stop: CancellationToken) {
         self.serving(BoxCloneService::new(service), stop).await;
     }
 
     /// Without the two boxes, the HTTP/2 server would be compiled for each service, in the crate
     /// that calls it.
-    fn serving(self, service: AnyService, stop: Stop) -> BoxFuture<'static, ()> {
+    fn serving(self, service: AnyService, stop: CancellationToken) -> BoxFuture<'static, ()> {
         Box::pin(self.run(service, stop))
     }
 
-    async fn run(self, service: AnyService, stop: Stop) {
+    async fn run(self, service: AnyService, stop: CancellationToken) {
         let addr = self.addr;
         let health = HealthServer::new(HealthService::new(stop.clone()));
         let service = ServiceRouter { takes: about_health, first: health, second: service };
@@ -164,9 +164,9 @@ impl Listener {
             .http2_max_pending_accept_reset_streams(Some(MAX_UNSEEN_CANCELLED_CALLS))
             .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
             .http2_keepalive_timeout(Some(BULK_PING_TIMEOUT))
-            .serve_with_incoming_shutdown(service, incoming, stop.clone().stopped());
+            .serve_with_incoming_shutdown(service, incoming, stop.clone().cancelled_owned());
         let too_late = async {
-            stop.stopped().await;
+            stop.cancelled().await;
             tokio::time::sleep(GRACE).await;
         };
         tokio::select! {

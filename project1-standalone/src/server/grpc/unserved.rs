@@ -10,9 +10,10 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use parking_lot::Mutex;
 use tonic::body::Body;
 use tonic::codegen::{BoxFuture, Service, http};
 use tonic::{Code, Status};
@@ -86,7 +87,7 @@ impl<S: GrpcService> Service<http::Request<Body>> for Named<S> {
 impl Log {
     fn once(&self, path: String, text: &str) {
         let optional = OPTIONAL_METHODS.contains(&&path[..]);
-        let mut seen = self.logged_methods.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.logged_methods.lock();
         if seen.len() == MAX_LOGGED_METHODS || !seen.insert(path) {
             return;
         }

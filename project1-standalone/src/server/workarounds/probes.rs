@@ -15,10 +15,11 @@
 use std::collections::BTreeMap;
 use std::mem::replace;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::select_ok;
+use parking_lot::Mutex;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{Instant, timeout};
 
@@ -134,8 +135,7 @@ impl Probes {
     }
 
     fn with<T>(&self, address: &str, change: impl FnOnce(&mut Target) -> T) -> T {
-        // No code panics while it holds the mutex.
-        let mut targets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut targets = self.0.lock();
         change(targets.entry(address.to_owned()).or_default())
     }
 }

@@ -1,9 +1,10 @@
 //! Finds the other stores of a cluster, and connects to them.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use proto::pdpb::GetRegionResponse;
 use proto::tikvpb::tikv_client::TikvClient;
 use tonic::Status;
@@ -41,12 +42,12 @@ impl Remote {
 
     /// Returns a client of a store.
     pub(super) async fn store(&self, store_id: u64) -> Result<TikvClient<Channel>, Status> {
-        let known = self.connections().get(&store_id).cloned();
+        let known = self.connections.lock().get(&store_id).cloned();
         let channel = if let Some(channel) = known {
             channel
         } else {
             let channel = self.directory.endpoint_of(store_id).await?.connect_lazy();
-            self.connections().entry(store_id).or_insert(channel).clone()
+            self.connections.lock().entry(store_id).or_insert(channel).clone()
         };
         Ok(TikvClient::new(channel).max_decoding_message_size(MAX_ANSWER_LEN))
     }
@@ -54,11 +55,6 @@ impl Remote {
     /// Forgets all connections, so that each store's address is looked up again. Calls in progress
     /// continue.
     pub(super) fn reconnect(&self) {
-        self.connections().clear();
-    }
-
-    fn connections(&self) -> MutexGuard<'_, BTreeMap<u64, Channel>> {
-        // No code panics while it holds the mutex.
-        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
+        self.connections.lock().clear();
     }
 }

@@ -2,7 +2,7 @@
 
 use proto::eraftpb::{Entry, Message, MessageType};
 use proto::metapb::Peer;
-use standalone::server::Stop;
+use standalone::server::CancellationToken;
 use standalone::server::net::Listener;
 
 use super::*;
@@ -101,8 +101,8 @@ async fn a_queue_drops_only_the_copies_of_appends_that_it_holds() {
     let listener = Listener::bind("addr", "127.0.0.1:0").await.unwrap();
     let neighbours = At(listener.addr().to_string());
     let (inputs, mut arrivals) = Inputs::new();
-    let service = StoreService::new(neighbours.clone(), inputs.clone(), Stop::new());
-    tokio::spawn(listener.serve(service.into_server(), Stop::new()));
+    let service = StoreService::new(neighbours.clone(), inputs.clone(), CancellationToken::new());
+    tokio::spawn(listener.serve(service.into_server(), CancellationToken::new()));
     let held = HeldMembers::default();
     let mut transport = Transport::new(neighbours, inputs, held.clone());
     let long_queue = 0..=(MAX_UNHELD_BYTES / ENTRY_BYTES) as u64;

@@ -1,14 +1,17 @@
-//! The time that this store's clock and another store's have both reached. Only values that have
-//! expired by then are removed from the disk, so one wrong clock destroys no data.
+//! Decides up to which time expired values may be removed from the disk.
 //!
-//! The other clocks come from the stores' stamps ([`record`](super::record)). But a stamp never goes
-//! back, so one jump of a clock leaves it in the future. A stamp therefore counts only if both hold:
+//! A removal cannot be undone, and one store's clock may be wrong. So a value is removed only when
+//! a second store's clock also says that it has expired.
 //!
-//! - It is a reading of the clock. A reading has whole milliseconds. A stamp that is ahead of its
-//!   clock grows by one nanosecond instead.
-//! - It is new since the last update, a moment ago. Its store may stop while its clock is wrong.
+//! A store sees the other clocks in their stamps ([`record`](super::record)). But a stamp never goes
+//! back, so it stays in the future after a clock has jumped ahead once. So a stamp counts only if:
 //!
-//! Even then it confirms no more than this store's own clock showed at that update.
+//! - It is a real reading of the clock. Readings have whole milliseconds. A stamp that is ahead of
+//!   its clock grows by one nanosecond instead, and can be recognized by that.
+//! - It has changed since the last update, a moment ago. Otherwise, its store may have stopped while
+//!   its clock was wrong.
+//!
+//! The result is never later than this store's own clock was at that update.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

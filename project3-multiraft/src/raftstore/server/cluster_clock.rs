@@ -14,9 +14,10 @@
 //!
 //! Left out: two stores cannot outvote each other, and a store that has just started has no readings.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
 use standalone::clock::{Clock, UnixSeconds};
 use standalone::server::SystemClock;
 
@@ -75,7 +76,7 @@ impl State {
 
 impl ClusterClock {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Takes the current readings of the other stores that run.

@@ -15,7 +15,7 @@ use raftkv::storage::Shortage;
 use raftkv::store::Request;
 use raftkv::{Error, Result};
 use standalone::engine::{Durability, Engine};
-use standalone::server::Stop;
+use standalone::server::CancellationToken;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::commits::Commits;
@@ -99,7 +99,7 @@ pub(super) struct Driver {
     /// True if a step of a transaction has arrived since the last early commit.
     pub(super) expects_reader: bool,
     /// Signals that the store must hand over its leaderships.
-    pub(super) stopping: Stop,
+    pub(super) stopping: CancellationToken,
 }
 
 impl Driver {
@@ -162,7 +162,7 @@ impl Driver {
             self.tick_regions(receivers, now)?;
         }
         self.tick_space();
-        let duties = self.stopping.is_stopped().then(|| self.store.hand_over_all());
+        let duties = self.stopping.is_cancelled().then(|| self.store.hand_over_all());
         if duties.is_some() || self.store.upkeep.clock.ticks.is_multiple_of(COUNTS_INTERVAL_TICKS) {
             self.count(sending, duties);
         }

@@ -25,7 +25,7 @@
 //! space again. That space must come from outside: a delete is in the log behind the entries that
 //! did not fit, so it does not reach this follower.
 //!
-//! It then ignores that leader for a while. Otherwise, each answer to a heartbeat would bring the
+//! The full follower then ignores that leader for a while. Otherwise, each answer to a heartbeat would bring the
 //! same entries again. If most members are full, they now elect one of themselves. That leader
 //! serves reads and refuses writes with a reason, where the old one could commit nothing.
 

@@ -10,8 +10,8 @@
 //! remembers nothing refuses addresses that disagree.
 //!
 //! A host name may lead to the wrong member for a while, and only a new connection resolves it again.
-//! A follower would then pass for the leader that it names. So each question carries the address that
-//! was dialled, and another member refuses it (R14).
+//! The store would then send its calls to a follower that it believes to be the leader.
+//! So each call names the address that was dialled, and any other member refuses it (R14).
 //!
 //! A store at a new address remembers nothing. It may be part of a copy of the whole cluster, which
 //! must neither join the original's scheduler nor stop it.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use standalone::server::Stop;
+use standalone::server::CancellationToken;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
@@ -14,9 +14,9 @@ const HANDOVER_STALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time in which clients and the scheduler learn the new leaders, before the port closes.
 const PORT_CLOSE_DELAY: Duration = Duration::from_millis(200);
 
-/// Throws `stopping`, and waits until no region needs this store, or their number no longer falls.
-pub(super) async fn hand_over(stopping: &Stop, mut counts: watch::Receiver<Counts>) {
-    stopping.now();
+/// Cancels `stopping`, and waits until no region needs this store, or their number no longer falls.
+pub(super) async fn hand_over(stopping: &CancellationToken, mut counts: watch::Receiver<Counts>) {
+    stopping.cancel();
     let (mut fewest, mut had_duties) = (usize::MAX, false);
     while fewest > 0 {
         let progress =

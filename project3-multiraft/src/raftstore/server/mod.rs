@@ -27,23 +27,14 @@
 //! - `leave`: hands the leaderships over before the server stops.
 //! - `status`: pages for people and for Prometheus. The caller that starts a store may add more
 //!   pages ([`Served`]).
-//! - `space`, `intake`: the writes that a store gives up when its disk fills.
+//! - `space`, `intake`: the writes that a store delays or refuses when its disk fills.
 //! - `spare`: a file whose space lets the store start on a full disk.
 //! - `links`: the links that the playground has cut.
 //!
 //! # Queues
 //!
-//! | queue | bound | when it is full |
-//! |---|---|---|
-//! | into the loop | 4096 | clients' calls and other stores' streams wait |
-//! | parts of snapshots on their way into the loop | 64 | the streams that bring them wait |
-//! | to the log writer | 64 | the loop waits for the disk |
-//! | to the kv writer | 1 | never: the store requests one commit at a time |
-//! | data that collects for the next such commit | 64 MiB | the store takes no Ready: it is silent until the disk has caught up |
-//! | to the region worker | 64 | the loop waits |
-//! | to another store | 4096 messages | the message is dropped; Raft sends it again if necessary |
-//! | the entries in these messages | 16 MiB | the regions take turns |
-//! | to the scheduler | 4096 reports | the report is dropped; the next heartbeat repeats it |
+//! The queues are those of project 2's server (`raftkv::server`). One more leads to the scheduler,
+//! and holds 4096 reports. A further report is dropped, because the next heartbeat repeats it.
 
 mod clocks;
 mod cluster_clock;

@@ -8,9 +8,10 @@
 //! its address as soon as one of its regions lists it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
 use proto::metapb::Store;
 use proto::pdpb::{
     GetAllStoresRequest, GetGcSafePointRequest, GetStoreRequest, UpdateGcSafePointRequest,
@@ -79,11 +80,7 @@ impl Stores {
     }
 
     pub(super) fn record(&self) -> MutexGuard<'_, Record> {
-        self.record.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn clocks(&self) -> MutexGuard<'_, Clocks> {
-        self.clocks.lock().unwrap_or_else(PoisonError::into_inner)
+        self.record.lock()
     }
 
     /// Returns the stamp of each other store that was not removed.
@@ -113,7 +110,7 @@ impl Stores {
             record.gc_safe_point
         };
         let stamps = self.other_stamps();
-        self.clocks().update(stamps, SystemClock.now(), Instant::now());
+        self.clocks.lock().update(stamps, SystemClock.now(), Instant::now());
         if safe_point > theirs.safe_point {
             let ask = UpdateGcSafePointRequest { header, safe_point };
             // A scheduler whose clock is behind refuses the safe point for now.
@@ -261,6 +258,10 @@ impl Neighbours for Stores {
     }
 
     fn confirmed_time(&self) -> UnixSeconds {
-        if self.other_stamps().is_empty() { UnixSeconds::MAX } else { self.clocks().confirmed() }
+        if self.other_stamps().is_empty() {
+            UnixSeconds::MAX
+        } else {
+            self.clocks.lock().confirmed()
+        }
     }
 }

@@ -15,7 +15,7 @@ use proto::pdpb::{
 use raftkv::server::Input;
 use raftkv::storage::Shortage;
 use standalone::clock::{Clock as _, UnixSeconds};
-use standalone::server::{Stop, SystemClock, task, with_causes};
+use standalone::server::{Beats, CancellationToken, SystemClock, task, with_causes};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::sync::{oneshot, watch};
 use tokio::time::sleep;
@@ -132,7 +132,7 @@ async fn report_split(pd: Pd, mut split: ReportBatchSplitRequest) {
 }
 
 /// Sends a heartbeat of this store every two seconds, with its size and its state. Sends one at
-/// once when `stopping` is thrown, so that the scheduler moves no leaders back. Never returns.
+/// once when `stopping` is cancelled, so that the scheduler moves no leaders back. Never returns.
 ///
 /// A scheduler that was restored from an older copy may not know the store. Then the store
 /// announces itself again. The scheduler may also ask for a report of all peers, which the store
@@ -144,17 +144,18 @@ pub(super) async fn live(
     data: std::path::PathBuf,
     mut counts: watch::Receiver<Counts>,
     inputs: Inputs,
-    stopping: Stop,
+    stopping: CancellationToken,
 ) {
     let start_time = u32::try_from(SystemClock.now()).unwrap_or(u32::MAX);
-    let (mut beats, mut is_stopping) = (Stop::new().beats(STORE_HEARTBEAT_INTERVAL), false);
+    let (mut beats, mut is_stopping) =
+        (Beats::new(CancellationToken::new(), STORE_HEARTBEAT_INTERVAL), false);
     let (mut silent_beats, mut was_unreachable) = (0, false);
     let mut was_off = false;
     let warm_at = tokio::time::Instant::now() + WARM_UP_DELAY;
     loop {
         tokio::select! {
             _ = beats.wait() => {}
-            () = stopping.clone().stopped(), if !is_stopping => is_stopping = true,
+            () = stopping.clone().cancelled_owned(), if !is_stopping => is_stopping = true,
         }
         // The loop reads the log and writes small commits itself, so the disk can block it.
         silent_beats = if matches!(counts.has_changed(), Ok(true)) { 0 } else { silent_beats + 1 };

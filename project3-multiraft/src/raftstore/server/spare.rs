@@ -1,6 +1,6 @@
 //! Keeps a spare file, so that a store starts again after another program has filled its disk.
 //!
-//! A start writes: it folds the journal into the log's table, applies the entries that were not
+//! A start needs disk space: it folds the journal into the log's table, applies the entries that were not
 //! synced, and saves a new stamp. So each start first deletes the spare. It does not ask whether
 //! the disk is full, because the answer would not show a quota. A running store never deletes the
 //! spare, because the other program may still be writing, and would take that space, too.

@@ -8,7 +8,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use proto::metapb::Store;
 use proto::pdpb::ErrorType;
-use standalone::server::{Stop, SystemClock};
+use standalone::server::{Beats, CancellationToken, SystemClock};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -133,7 +133,7 @@ pub(super) async fn maintain(
     stores: Stores,
     data: PathBuf,
     mut about: Store,
-    stop: Stop,
+    stop: CancellationToken,
 ) -> Result<(), AnyError> {
     // A new store, a removal or a new safe point is saved at once.
     let urgent = || {
@@ -142,7 +142,7 @@ pub(super) async fn maintain(
         (record.stores.len(), removed, record.gc_safe_point)
     };
     let (mut saved, mut updates) = (urgent(), 0);
-    let mut beats = stop.beats(STAMP_UPDATE_INTERVAL);
+    let mut beats = Beats::new(stop, STAMP_UPDATE_INTERVAL);
     loop {
         tokio::select! {
             goes_on = beats.wait() => if !goes_on { return Ok(()) },

@@ -17,7 +17,7 @@ use standalone::pd::TIKV_VERSION;
 pub use standalone::server::GrpcService as Clients;
 use standalone::server::net::Listener;
 use standalone::server::workarounds::{Remote, with_checked_hints};
-use standalone::server::{DataDir, Layout, ServiceRouter, Stop, task};
+use standalone::server::{CancellationToken, DataDir, Layout, ServiceRouter, task};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
@@ -61,7 +61,7 @@ pub struct Handles {
     /// The other stores of the cluster, which are known even while the scheduler is away.
     pub stores: Stores,
     /// Signals that the server is stopping.
-    pub stop: Stop,
+    pub stop: CancellationToken,
     /// The metrics that `/metrics` serves. A service for clients may add its own.
     pub registry: Registry,
 }
@@ -80,9 +80,9 @@ pub struct StoreServer {
     addr: SocketAddr,
     status_addr: SocketAddr,
     extras: Extras,
-    stop: Stop,
-    /// Thrown before `stop`, to hand the leaderships over.
-    stopping: Stop,
+    stop: CancellationToken,
+    /// Cancelled before `stop`, to hand the leaderships over.
+    stopping: CancellationToken,
     counts: watch::Receiver<Counts>,
     serving: JoinSet<()>,
     /// The ticks outlast the calls, because held requests need them.
@@ -178,7 +178,7 @@ impl StoreServer {
             store.observe(observer);
         }
 
-        let (stop, stopping) = (Stop::new(), Stop::new());
+        let (stop, stopping) = (CancellationToken::new(), CancellationToken::new());
         let (inputs, incoming) = Inputs::new();
         let storage = RaftStorage::new(inputs.clone()).in_cluster(pd.cluster());
         let storage = Arc::new(storage.on_store(id));
@@ -236,10 +236,10 @@ impl StoreServer {
         let mut serving = JoinSet::new();
         serving.spawn(task(listener.serve(all, stop.clone())));
         let mut ticking = JoinSet::new();
-        ticking.spawn(task(inputs.clone().tick(Stop::new())));
+        ticking.spawn(task(inputs.clone().tick(CancellationToken::new())));
         let (disk, counted_too) = (settings.data.clone(), counted.clone());
         let live = live(pd, about, clock, disk, counted_too, inputs.clone(), stopping.clone());
-        let stopped = stop.clone().stopped();
+        let stopped = stop.clone().cancelled_owned();
         let ((found, twin), to_loop) = (oneshot::channel(), inputs.clone());
         // A call to a scheduler that hangs must not delay the shutdown.
         serving.spawn(task(async move {
@@ -312,7 +312,7 @@ impl StoreServer {
         self.inputs.put(Input::Word(Order::Die)).await;
         self.join_loop().await;
         // This ends streams and connections. Open calls get no answer.
-        self.stop.now();
+        self.stop.cancel();
         self.serving.shutdown().await;
         tracing::info!(id = self.id, "killed");
     }
@@ -325,7 +325,7 @@ impl StoreServer {
 
     /// Stops the server together with all other stores, so it hands nothing over.
     pub async fn shutdown_with_all(mut self) {
-        self.stop.now();
+        self.stop.cancel();
         while self.serving.join_next().await.is_some() {}
         self.inputs.put(Input::Stop).await;
         self.join_loop().await;

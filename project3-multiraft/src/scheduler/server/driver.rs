@@ -1,13 +1,14 @@
-//! The only owner of the cluster: calls it, saves its writes and sends its orders. `member` has the
-//! methods for a scheduler with several members.
+//! Runs the scheduler's [`Cluster`]: passes each call to it, saves its writes, and sends its orders.
+//! `member` has the methods for a scheduler with several members.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
 use proto::pdpb::RegionHeartbeatResponse;
-use standalone::server::{Stop, SystemClock};
+use standalone::server::{CancellationToken, SystemClock};
 use tokio::sync::{Notify, mpsc, watch};
 use tonic::Status;
 
@@ -69,7 +70,7 @@ pub struct Driver {
     change_count: watch::Sender<u64>,
     /// Wakes the loop of a member.
     pub(super) wake_member: Notify,
-    stop: Stop,
+    stop: CancellationToken,
     /// The reason why the scheduler has stopped by itself. No answer leaves afterwards.
     pub(super) failure: OnceLock<String>,
     started_at: Instant,
@@ -79,7 +80,7 @@ pub struct Driver {
 
 impl Driver {
     /// Creates a driver whose uptime starts now. If saving fails, it triggers `stop`.
-    pub(super) fn new(persistence: Persistence, stop: Stop) -> Self {
+    pub(super) fn new(persistence: Persistence, stop: CancellationToken) -> Self {
         Driver {
             state: Mutex::new(State { persistence, streams: BTreeMap::new() }),
             change_count: watch::Sender::new(0),
@@ -95,11 +96,11 @@ impl Driver {
     /// Ends the scheduler. `why` includes the next step.
     pub(super) fn fail(&self, why: &str) {
         self.failure.get_or_init(|| why.to_owned());
-        self.stop.now();
+        self.stop.cancel();
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Calls the cluster. A single scheduler returns the answer after the data that it relies on is
@@ -235,7 +236,7 @@ impl Driver {
         while !self.call(|cluster, _| ready(cluster))? {
             tokio::select! {
                 _ = news.changed() => {}
-                () = self.stop.clone().stopped() => {
+                () = self.stop.cancelled() => {
                     return Err(Status::unavailable("the scheduler is shutting down"));
                 }
             }
@@ -249,7 +250,7 @@ impl Driver {
     }
 
     /// Returns the signal that ends the process.
-    pub fn stop(&self) -> Stop {
+    pub fn stop(&self) -> CancellationToken {
         self.stop.clone()
     }
 

@@ -1,4 +1,4 @@
-//! Carries envelopes between the members of a scheduler. Raft repeats what is lost.
+//! Carries messages between the members of a scheduler. Raft repeats those that are lost.
 //!
 //! A link resolves its host name only when it connects, and a name may lead to the wrong member for
 //! a while. So a member refuses envelopes for another one, and the sender then connects again (R14).

@@ -5,7 +5,7 @@
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
@@ -14,8 +14,9 @@ use axum::extract::Request;
 use axum::http::header::CONTENT_TYPE;
 use futures_util::StreamExt as _;
 use futures_util::future::{join_all, select_all};
+use parking_lot::Mutex;
 use standalone::server::net::through_loopback;
-use standalone::server::{Stop, task};
+use standalone::server::{CancellationToken, task};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tonic::codegen::Service as _;
@@ -60,7 +61,9 @@ impl LocalGroup {
             let listener = crate::pages::bind(&settings.status_addr).await?;
             settings.status_addr = "127.0.0.1:0".into();
             let (addr, mut serving) = (listener.addr()?, JoinSet::new());
-            serving.spawn(task(listener.serve(to_leader(pages.subscribe()), Stop::new())));
+            serving.spawn(task(
+                listener.serve(to_leader(pages.subscribe()), CancellationToken::new()),
+            ));
             front = Some((addr, serving));
             members.resize_with(settings.members.len(), || None);
         } else {
@@ -145,7 +148,7 @@ impl LocalGroup {
         let (addr, data) = (self.listen_addresses[n].clone(), self.data(n));
         let advertise_addr = Some(address.to_owned());
         let settings = Settings { addr, advertise_addr, data, ..self.settings.clone() };
-        let pages_of = self.pages_of.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let pages_of = self.pages_of.get_mut();
         self.members[n] = Some(Scheduler::start(&settings, pages_of).await?);
         self.publish();
         Ok(())

@@ -1,4 +1,5 @@
-//! The driver of one member of several: its loop, and the answers that wait for a majority.
+//! The driver of one member of a replicated scheduler: its loop, and the answers that wait for a
+//! majority.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use proto::schedulerpb::Retention;
 use raftkv::log_store::LogStore as _;
 use raftkv::server::{Extras, draw};
 use serde_json::{Value, json};
-use standalone::server::{Security, Stop};
+use standalone::server::{Beats, CancellationToken, Security};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
@@ -137,7 +138,7 @@ impl Confirmation {
         Confirmation(Some(released))
     }
 
-    pub(super) async fn wait(self, stop: Stop) -> Result<(), Status> {
+    pub(super) async fn wait(self, stop: CancellationToken) -> Result<(), Status> {
         let Some(released) = self.0 else { return Ok(()) };
         tokio::select! {
             done = timeout(CONFIRMATION_TIMEOUT, released) => {
@@ -145,7 +146,7 @@ impl Confirmation {
                     Status::unavailable("not leader: no majority of the members has answered")
                 })
             }
-            () = stop.stopped() => Err(Status::unavailable("the scheduler is shutting down")),
+            () = stop.cancelled_owned() => Err(Status::unavailable("the scheduler is shutting down")),
         }
     }
 }
@@ -250,7 +251,7 @@ impl Driver {
         mut links: Links,
     ) -> Result<(), AnyError> {
         let (mut beats, mut idle, mut saving) = (
-            self.stop().beats(TICK_INTERVAL),
+            Beats::new(self.stop(), TICK_INTERVAL),
             Some(disk),
             JoinSet::<Result<Disk, AnyError>>::new(),
         );

@@ -40,6 +40,7 @@ pub use local::LocalGroup;
 pub use recover::recover;
 pub use service::Service;
 pub use start::Scheduler;
+pub use status::StoreStatus;
 
 /// The name of the metadata with the address that the caller of GetMembers has dialled.
 pub(crate) const DIALLED: &str = "multiraft-dialled";

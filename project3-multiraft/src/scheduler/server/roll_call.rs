@@ -2,8 +2,8 @@
 //!
 //! A death is known only after many seconds. Until then, the scheduler would let a healthy copy go that
 //! its region needs, or would plan a repair around the dead store. A removal cannot be undone, so
-//! silence is not enough (R9). The order first waits for each store: until it has sent a heartbeat, or
-//! has been silent for so long that the leaders have reported it, and no repair chooses it.
+//! silence is not enough (R9). So the removal first waits for a heartbeat of each store. It gives up
+//! on a store only when the leaders have reported it as down, so that no repair would choose it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

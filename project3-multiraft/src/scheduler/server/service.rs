@@ -39,7 +39,7 @@ use raftkv::server::number;
 use standalone::clock::UnixSeconds;
 use standalone::pd::answer_queries;
 use standalone::server::workarounds::{Probes, Sender, with_stand_in};
-use standalone::server::{GrpcService, Security, Stop, task};
+use standalone::server::{CancellationToken, GrpcService, Security, task};
 use tokio::sync::mpsc;
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
@@ -66,12 +66,12 @@ pub struct Service {
     member: Member,
     security: Security,
     probes: Probes,
-    stop: Stop,
+    stop: CancellationToken,
 }
 
 impl Service {
     /// Creates the service for a single-member scheduler. Its streams end when `stop` fires.
-    pub(crate) fn new(driver: Arc<Driver>, member: Member, stop: Stop) -> Self {
+    pub(crate) fn new(driver: Arc<Driver>, member: Member, stop: CancellationToken) -> Self {
         Service { driver, member, security: Security::default(), probes: Probes::default(), stop }
     }
 
@@ -174,7 +174,7 @@ impl Pd for Service {
             driver.count_timestamps(answer.count);
             Ok(Some((answer, (requests, driver))))
         });
-        Ok(Response::new(Box::pin(answers.take_until(self.stop.clone().stopped()))))
+        Ok(Response::new(Box::pin(answers.take_until(self.stop.clone().cancelled_owned()))))
     }
 
     async fn region_heartbeat(
@@ -210,7 +210,7 @@ impl Pd for Service {
             driver.disconnect(&orders);
         }));
         let due = stream::poll_fn(move |context| due.poll_recv(context));
-        Ok(Response::new(Box::pin(due.take_until(self.stop.clone().stopped()))))
+        Ok(Response::new(Box::pin(due.take_until(self.stop.clone().cancelled_owned()))))
     }
 
     async fn get_region(&self, request: Request<GetRegionRequest>) -> Answered<GetRegionResponse> {

@@ -8,7 +8,7 @@ use axum::Router;
 use proto::pdpb::Member;
 use standalone::Error;
 use standalone::server::net::Listener;
-use standalone::server::{Security, ServiceRouter, Stop, SystemClock, task};
+use standalone::server::{Beats, CancellationToken, Security, ServiceRouter, SystemClock, task};
 use tokio::task::JoinSet;
 
 use super::driver::Persistence;
@@ -30,7 +30,7 @@ pub(super) const RAW_ONLY_REFUSAL: &str = "--raw-only is chosen when a cluster i
 pub struct Scheduler {
     addr: SocketAddr,
     status_addr: SocketAddr,
-    stop: Stop,
+    stop: CancellationToken,
     serving: JoinSet<()>,
     pages: (Arc<Driver>, Router),
     /// The advertised address.
@@ -71,7 +71,7 @@ impl Scheduler {
             Persistence::Alone(cluster, _) => Some(cluster.id()),
             Persistence::Replicated(_) => None,
         };
-        let (stop, url) = (Stop::new(), settings.security.url(listener.advertised()));
+        let (stop, url) = (CancellationToken::new(), settings.security.url(listener.advertised()));
         let member = Member {
             name: "scheduler".into(),
             member_id: cluster.unwrap_or(0),
@@ -143,12 +143,12 @@ impl Scheduler {
     /// Completes when the scheduler has to stop: its disk has failed, it was removed, or its
     /// cluster has another scheduler.
     pub(crate) async fn ended(&self) {
-        self.stop.clone().stopped().await;
+        self.stop.cancelled().await;
     }
 
     /// Shuts down and waits until all tasks have ended.
     pub async fn shutdown(mut self) {
-        self.stop.now();
+        self.stop.cancel();
         while self.serving.join_next().await.is_some() {}
         tracing::info!("stopped");
     }
@@ -203,8 +203,8 @@ pub(super) fn advise(error: Error) -> AnyError {
     }
 }
 
-async fn tick(driver: Arc<Driver>, stop: Stop) {
-    let mut beats = stop.beats(TICK_INTERVAL);
+async fn tick(driver: Arc<Driver>, stop: CancellationToken) {
+    let mut beats = Beats::new(stop, TICK_INTERVAL);
     while beats.wait().await {
         // A follower has no cluster, and a failed disk ends the process.
         let _ = driver.tell(|cluster, times| {

@@ -12,12 +12,13 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use prometheus::{IntGauge, IntGaugeVec, Opts, Registry};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::driver::{Driver, Times};
 use super::roll_call::check_removal;
 use crate::pages;
-use crate::scheduler::{Change, Cluster, Kind};
+use crate::scheduler::{Change, Cluster, Kind, StoreInfo};
 
 /// Returns all routes.
 pub fn router(driver: Arc<Driver>) -> Router {
@@ -145,25 +146,48 @@ fn change(done: Result<Result<(), proto::pdpb::Error>, tonic::Status>) -> Page {
     }
 }
 
+/// The state of a store, as `/status` and the dashboard show it.
+#[derive(Debug, Serialize)]
+pub struct StoreStatus {
+    pub id: u64,
+    pub address: String,
+    /// `Up`, `Offline` while it is being removed, or `Tombstone`.
+    pub state: &'static str,
+    /// `Alive`, `Disconnected` or `Down`.
+    pub health: String,
+    /// True if its disk does not finish a commit.
+    pub stuck: bool,
+    /// The time since its last heartbeat. A store's own page has none.
+    pub silent_ms: Option<u64>,
+    /// The numbers of its peers: of all, of the leaders, and of those that are catching up.
+    pub regions: usize,
+    pub leaders: usize,
+    pub pending: usize,
+    pub size_mib: u64,
+}
+
+impl StoreStatus {
+    /// Returns what the scheduler knows about a store.
+    pub fn of(cluster: &Cluster, info: &StoreInfo, times: Times) -> Self {
+        let regions = cluster.regions().on_store(info.id()).cloned().unwrap_or_default();
+        StoreStatus {
+            id: info.id(),
+            address: info.store.address.clone(),
+            state: info.store.state().as_str_name(),
+            health: format!("{:?}", info.health(times.uptime, cluster.config())),
+            stuck: info.stats.as_ref().is_some_and(|stats| stats.is_busy),
+            silent_ms: Some(times.uptime.saturating_sub(info.heard)),
+            regions: regions.peers(),
+            leaders: regions.leaders.len(),
+            pending: regions.pending.len(),
+            size_mib: regions.size >> 20,
+        }
+    }
+}
+
 fn as_json(cluster: &Cluster, times: Times) -> Value {
-    let stores: Vec<Value> = cluster
-        .stores()
-        .map(|info| {
-            let regions = cluster.regions().on_store(info.id()).cloned().unwrap_or_default();
-            json!({
-                "id": info.id(),
-                "address": info.store.address,
-                "state": info.store.state().as_str_name(),
-                "health": format!("{:?}", info.health(times.uptime, cluster.config())),
-                "stuck": info.stats.as_ref().is_some_and(|stats| stats.is_busy),
-                "silent_ms": times.uptime.saturating_sub(info.heard),
-                "regions": regions.peers(),
-                "leaders": regions.leaders.len(),
-                "pending": regions.pending.len(),
-                "size_mib": regions.size >> 20,
-            })
-        })
-        .collect();
+    let stores: Vec<_> =
+        cluster.stores().map(|info| StoreStatus::of(cluster, info, times)).collect();
     let operators: Vec<String> = cluster.operators().running().map(ToString::to_string).collect();
     let ended: Vec<Value> = cluster
         .operators()

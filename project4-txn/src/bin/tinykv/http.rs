@@ -1,4 +1,4 @@
-//! Asks the status pages.
+//! A small HTTP client for the status pages.
 
 use std::pin::pin;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Words the suggested commands for the way in which this program was started.
+//! Makes suggested commands begin with `cargo tinykv` or `tinykv`, as this program was started.
 
 use std::env;
 

@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use multiraft::raftstore::server::Links;
 use multiraft::scheduler::server::GcTimes;
+use standalone::server::Config;
 use standalone::server::net::through_loopback;
 use standalone::server::{Security, exit_on_panic, interrupted};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
-use txn::server::{Config, Pages, Playground, PlaygroundConfig, Solo};
+use txn::server::{Pages, Playground, PlaygroundConfig, start_solo};
 
 use crate::ctl::{DEFAULT_PD, DEFAULT_STATUS};
 use crate::dashboard::control::{Control, PlaygroundCommand};
@@ -224,7 +225,7 @@ async fn solo(
         data,
         cache_bytes: usize::from(args.cache_mib) << 20,
     };
-    let server = Solo::start(&config).await?;
+    let server = start_solo(&config).await?;
     let (addr, pd_addr) = (server.addr(), server.pd_addr());
     tell(&format!("ready addr={addr} pd-addr={pd_addr} data={what}\n"));
     let collecting = collector.start(pd_addr.to_string(), Security::default());

@@ -20,8 +20,9 @@ mod skip;
 mod tests;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use proto::kvrpcpb::Context;
 use raftkv::region::FIRST_REGION;
 use standalone::engine::CF_WRITE;
@@ -98,11 +99,6 @@ impl State {
 }
 
 impl Tracker {
-    fn state(&self) -> MutexGuard<'_, State> {
-        // No code panics while it holds the mutex.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Wraps a storage. All of the store's transactional writes must go through the result. None of
     /// them may be a [`Modify::DeleteRange`].
     pub(super) fn track<S>(&self, storage: Arc<S>) -> Arc<Tracked<S>> {
@@ -111,7 +107,7 @@ impl Tracker {
 
     /// Returns the lowest timestamp of the records that a region has written since the last call.
     pub(super) fn take_oldest_record(&self, context: &Context) -> Option<TimeStamp> {
-        self.state().oldest_records.remove(&region_of(context))
+        self.state.lock().oldest_records.remove(&region_of(context))
     }
 }
 
@@ -177,7 +173,7 @@ fn begin_changes(tracker: &Tracker, skipped: RunKind, batch: &[Modify]) -> Vec<u
             Modify::Put { cf: CF_WRITE, key, .. } | Modify::Delete { cf: CF_WRITE, key }
                 if split_version(key).is_some() =>
             {
-                stripes.push(tracker.state().runs(skipped).begin_change(key));
+                stripes.push(tracker.state.lock().runs(skipped).begin_change(key));
             }
             _ => {}
         }
@@ -189,7 +185,7 @@ impl Drop for InFlight<'_> {
     fn drop(&mut self) {
         if self.stripes.iter().any(|stripes| !stripes.is_empty()) {
             let uncertain = (!self.is_definite).then_some(self.leadership);
-            let mut state = self.tracker.state();
+            let mut state = self.tracker.state.lock();
             state.write_clock += 1;
             let clock = state.write_clock;
             for (runs, stripes) in state.runs.iter_mut().zip(&self.stripes) {
@@ -197,7 +193,7 @@ impl Drop for InFlight<'_> {
             }
         }
         if let Some(ts) = self.oldest_record {
-            let mut state = self.tracker.state();
+            let mut state = self.tracker.state.lock();
             let oldest = state.oldest_records.entry(self.leadership.region_id).or_insert(ts);
             *oldest = ts.min(*oldest);
         }

@@ -61,7 +61,7 @@ impl<S: Storage> Storage for Skipping<S> {
 
     async fn reader(&self, context: &Context) -> Result<Self::Reader> {
         // Read the clock first, so that the snapshot contains all changes up to this value.
-        let clock = self.tracker.as_ref().map_or(0, |tracker| tracker.state().write_clock);
+        let clock = self.tracker.as_ref().map_or(0, |tracker| tracker.state.lock().write_clock);
         let reader = self.storage.reader(context).await?;
         let leadership = Leadership { region_id: region_of(context), term: reader.term() };
         let opened = ReaderStart { leadership, write_clock: clock };
@@ -161,7 +161,7 @@ impl SkipCursor {
         while there && skipped.includes(self.cursor.value()) {
             let record = self.cursor.key();
             let around =
-                |tracker: &Tracker| tracker.state().runs(skipped).around(record, self.opened);
+                |tracker: &Tracker| tracker.state.lock().runs(skipped).around(record, self.opened);
             if let Some(run) = self.tracker.as_ref().and_then(around) {
                 (first, last) = (first.min(run.0), run.1);
                 there = self.cursor.seek(&[&last[..], &[0]].concat())?;
@@ -172,7 +172,7 @@ impl SkipCursor {
             steps += 1;
         }
         if let Some(tracker) = self.tracker.as_ref().filter(|_| steps >= MIN_RECORDS_PER_RUN) {
-            tracker.state().runs(skipped).add(first, last, self.opened);
+            tracker.state.lock().runs(skipped).add(first, last, self.opened);
         }
         Ok(there)
     }

@@ -12,9 +12,9 @@ use anyhow::Result;
 use grader::grading::report::fit::wrap;
 use grader::model::course::Course;
 use grader::model::holes::{Complaint, Spot};
+use grader::model::plural::count;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
-use grader::student::list::count;
 use serde::Deserialize;
 
 use super::{Edit, Patch};

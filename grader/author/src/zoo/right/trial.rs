@@ -17,9 +17,9 @@ use grader::grading::report::progress::Progress;
 use grader::grading::verdict::Status;
 use grader::model::course::{Course, Stage, Test};
 use grader::model::cut;
+use grader::model::plural::count;
 use grader::model::tree::{self, Files};
 use grader::model::workspace::Workspace;
-use grader::student::list::count;
 use serde::Serialize;
 
 use super::Solution;

@@ -57,6 +57,8 @@ fn a_bank_keeps_its_money_and_a_wrong_sum_ends_it() {
     let robbed = bench.output().expect("it runs");
     let said = String::from_utf8_lossy(&robbed.stderr).into_owned();
     assert!(!robbed.status.success() && said.contains("the bank is wrong"), "{robbed:?}");
+    // A new bank replaces the wrong one.
+    assert_eq!(playground.bench(&[&["bank"][..], &flags].concat())["failed"], 0);
 }
 
 #[test]

@@ -101,13 +101,104 @@ fn a_pause_that_never_ends_counts_and_a_dead_store_leads_nothing() {
     browser.until(&format!("/waited for ([3-9]|\\d\\d)/.test({now})"));
     assert_eq!(browser.eval(&card(&leader, ".querySelector('.v-leads').textContent")), "0");
     assert_eq!(browser.eval(&format!("{FIRST_REGION}.dataset.leader")), "0");
+    assert_eq!(browser.eval(&format!("{FIRST_REGION}.querySelectorAll('.dot.down').length")), 2);
 
+    // The last round fails, too, and its time is no client's wait.
+    let waited = format!("Number({now}.match(/waited for ([0-9.]+)/)?.[1] ?? 0)");
+    browser
+        .eval(&format!("window.most = 0; setInterval(() => most = Math.max(most, {waited}), 100)"));
     click_in_read_back(&mut browser, "end");
+    assert_eq!(text_of(&mut browser, "#command"), "ctrl-c");
     browser.until(&format!("{now}.startsWith('Ended')"));
     let ended = text(&mut browser, &now);
     let seconds = browser.eval(&format!("Number({now}.match(/pause was ([0-9.]+)/)[1])"));
-    assert!(seconds.as_f64() >= Some(3.), "{ended}");
+    assert!(seconds.as_f64() >= browser.eval("Math.max(most, 3)").as_f64(), "{ended}");
     assert!(ended.ends_with("has no majority: 2 of its 3 stores are down."), "{ended}");
+}
+
+#[test]
+fn regions_without_a_majority_are_not_led_until_their_links_are_mended() {
+    let Some((playground, mut browser)) = open(&[]) else { return };
+    let ids = browser.eval("[...document.querySelectorAll('.store')].map(s => s.dataset.key)");
+    let id = |n: usize| ids[n % 3].as_str().expect("a store");
+    let totals = "document.querySelector('#totals').textContent";
+    let leads =
+        "[...document.querySelectorAll('.v-leads')].reduce((n, v) => n + Number(v.textContent), 0)";
+    for (command, served) in [("cut-link", 0), ("mend-link", 2)] {
+        for n in 0..3 {
+            playground.says(&[command, id(n), id(n + 1)]);
+        }
+        browser.until(&format!(
+            "{totals}.includes('regions served{served} of 2') && {leads} === {served}"
+        ));
+    }
+    assert!(
+        text(&mut browser, totals).contains("read calls/s0"),
+        "the page's own reads are no load"
+    );
+}
+
+#[test]
+fn a_short_pause_is_marked_after_a_long_one() {
+    let Some((_playground, mut browser)) = open(&[]) else { return };
+    // The server's count of pauses is tested with the workload.
+    let run = |pauses| {
+        format!(
+            "{{ ended: false, error: null, acknowledged: {pauses}, read_back: 0, unknown: 0, waiting_seconds: 0, is_paused: false, pauses: {pauses}, longest_wait_seconds: 9 }}"
+        )
+    };
+    let draws = [1, 1, 2].map(|pauses| {
+        format!("page.drawReadBack(document.querySelector('#read-back'), {}, '');", run(pauses))
+    });
+    browser.eval(&format!(
+        "void import('/dashboard/readback.js').then(page => {{ {} }})",
+        draws.concat()
+    ));
+    browser.until("document.querySelectorAll('.bars span').length === 2");
+    let marks = browser.eval("[...document.querySelectorAll('.bars span')].map(s => s.className)");
+    assert_eq!(marks, json!(["", "paused"]));
+}
+
+#[test]
+fn a_second_bank_causes_no_alarm_and_a_wrong_sum_stands_out() {
+    let Some((playground, mut browser)) = open(&[]) else { return };
+    let bank = "document.querySelector('#bank')";
+    browser.eval("[...document.querySelectorAll('#actions button')].find(b => b.textContent === 'run').click()");
+    browser.until(&format!("/[1-9][0-9]* transfers/.test({bank}.textContent)"));
+    for accounts in ["1000", "1100", "1000"] {
+        playground.bench(&[
+            "bank",
+            "--count",
+            "20",
+            "--seconds",
+            "60",
+            "--clients",
+            "2",
+            "--keys",
+            accounts,
+        ]);
+    }
+    assert!(text_of(&mut browser, "#bank").ends_with("every sum was right"));
+    assert_eq!(browser.eval(&format!("{bank}.className")), "");
+
+    playground.says(&["txn", "put", "bank/0000002000", "0"]);
+    browser.until(&format!(
+        "{bank}.textContent.includes('the bank is wrong') && {bank}.className === 'bad'"
+    ));
+}
+
+#[test]
+fn enter_splits_and_an_error_outlasts_the_pointer() {
+    let Some((_playground, mut browser)) = open(&[]) else { return };
+    browser.eval(&format!("{FIRST_REGION}.click()"));
+    let enter = "document.querySelector('#region input').dispatchEvent(new KeyboardEvent('keydown', { key: 'Enter' }))";
+    browser.eval(enter);
+    browser.until("document.querySelector('#result').className === 'bad'");
+    browser.eval(&format!("{}.dispatchEvent(new Event('mouseenter'))", button("add")));
+    assert_eq!(text_of(&mut browser, "#result"), "cannot split without a key: enter one");
+
+    browser.eval(&format!("document.querySelector('#region input').value = 'bob'; {enter}"));
+    browser.until("document.querySelectorAll('#strip .region').length === 3");
 }
 
 #[test]

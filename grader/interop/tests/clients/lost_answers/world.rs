@@ -11,7 +11,7 @@ use proto::tikvpb::tikv_server::Tikv as _;
 use standalone::Storage as _;
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
-use standalone::server::{Stop, SystemClock, TikvService};
+use standalone::server::{CancellationToken, SystemClock, TikvService};
 use standalone::storage::MemStorage;
 use txn::mvcc::{Lock, LockKind, MvccReader, Record};
 use txn::server::{TokioTimer, TxnService};
@@ -90,7 +90,7 @@ impl World {
         let txn = TxnApi::new(storage.clone(), latches, Concurrency::new(), Arc::new(TokioTimer));
         World {
             case,
-            service: TxnService::new(TikvService::new(raw), txn, Stop::new()),
+            service: TxnService::new(TikvService::new(raw), txn, CancellationToken::new()),
             storage,
             clock: START,
             calls: 0,

@@ -12,7 +12,7 @@ use proto::kvrpcpb::{
 use sim::executor::Executor;
 use standalone::MemStorage;
 use standalone::latches::Latches;
-use txn::api::{Asking, Elsewhere};
+use txn::api::{OtherRegions, RemoteCall};
 use txn::concurrency::{Oracle, TimestampFuture};
 use txn::timer::Timer as _;
 use txn::{Caller, Concurrency, Handlers, Result, TimeStamp, TxnApi, Workarounds};
@@ -52,12 +52,12 @@ impl Links {
     }
 }
 
-impl Elsewhere for Links {
+impl OtherRegions for Links {
     fn check_secondary_locks(
         &self,
         start_version: u64,
         keys: Vec<Vec<u8>>,
-    ) -> Asking<Vec<CheckSecondaryLocksResponse>> {
+    ) -> RemoteCall<Vec<CheckSecondaryLocksResponse>> {
         let links = self.clone();
         Box::pin(async move {
             let mut answers = Vec::new();
@@ -70,7 +70,7 @@ impl Elsewhere for Links {
         })
     }
 
-    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> Asking<()> {
+    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> RemoteCall<()> {
         let links = self.clone();
         Box::pin(async move {
             let store = links.reach(&key).await;
@@ -83,7 +83,10 @@ impl Elsewhere for Links {
         })
     }
 
-    fn check_txn_status(&self, request: CheckTxnStatusRequest) -> Asking<CheckTxnStatusResponse> {
+    fn check_txn_status(
+        &self,
+        request: CheckTxnStatusRequest,
+    ) -> RemoteCall<CheckTxnStatusResponse> {
         let links = self.clone();
         links.questions.fetch_add(1, Ordering::Relaxed);
         Box::pin(async move {
@@ -91,7 +94,7 @@ impl Elsewhere for Links {
         })
     }
 
-    fn resolve_locks(&self, request: ResolveLockRequest) -> Asking<()> {
+    fn resolve_locks(&self, request: ResolveLockRequest) -> RemoteCall<()> {
         let links = self.clone();
         Box::pin(async move {
             for keys in by_region(request.keys.clone()).into_values() {
@@ -133,7 +136,7 @@ impl World {
             concurrency.raise_horizon(TimeStamp::MAX);
             concurrency.set_oracle(links.clone());
             let api = TxnApi::new(shared, Latches::new(), concurrency, timer);
-            let api = api.with_elsewhere(Arc::new(links.clone()));
+            let api = api.with_other_regions(Arc::new(links.clone()));
             let workarounds = Workarounds::default();
             stores.insert(region_of(&[letter]), Server { api, workarounds });
             storages.insert(region_of(&[letter]), storage);

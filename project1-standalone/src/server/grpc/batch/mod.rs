@@ -54,7 +54,7 @@ use super::budget::{Admitted, Budget};
 use super::weight::{self, weigh};
 use super::wire::{self, Incoming, PREFIX_LEN};
 use crate::raw::CLIENT_MESSAGE_LEN;
-use crate::server::{Call, GrpcService, MAX_REQUEST_LEN, ServiceRouter, Stop};
+use crate::server::{Call, CancellationToken, GrpcService, MAX_REQUEST_LEN, ServiceRouter};
 use refusal::Refusals;
 pub use refusal::final_refusal;
 pub(crate) use refusal::unserved;
@@ -93,7 +93,7 @@ pub trait Commands: Clone + Send + Sync + 'static {
 pub fn with_commands<S: GrpcService, C: Commands>(
     server: S,
     commands: C,
-    stop: Stop,
+    stop: CancellationToken,
 ) -> impl GrpcService {
     // Each call clones the whole service, so that must be cheap.
     ServiceRouter {
@@ -105,7 +105,7 @@ pub fn with_commands<S: GrpcService, C: Commands>(
 
 /// The service of the method BatchCommands.
 #[derive(Clone)]
-struct Streams<C>(Arc<(C, Stop)>);
+struct Streams<C>(Arc<(C, CancellationToken)>);
 
 impl<C: Commands> Service<http::Request<Body>> for Streams<C> {
     type Response = http::Response<Body>;
@@ -130,7 +130,7 @@ impl<C: Commands> Service<http::Request<Body>> for Streams<C> {
 pub fn answer_commands<C: Commands>(
     service: C,
     commands: Streaming<BatchCommandsRequest>,
-    stop: Stop,
+    stop: CancellationToken,
 ) -> BoxStream<BatchCommandsResponse> {
     let body =
         wire::body(commands.map_ok(|frame| wire::chunks(vec![frame.encode_to_vec().into()], ())));
@@ -145,13 +145,13 @@ fn answer_frames<C: Commands>(
     service: C,
     body: Body,
     budget: Budget,
-    stop: Stop,
+    stop: CancellationToken,
 ) -> impl Stream<Item = Result<Vec<Bytes>, Status>> + Send + use<C> {
     // If this channel is full, an answer waits and keeps its share of the budget.
     let (done, answers) = mpsc::channel(MAX_ANSWERS_PER_FRAME);
     let reader = tokio::spawn(async move {
         tokio::select! {
-            () = stop.stopped() => Ok(()),
+            () = stop.cancelled_owned() => Ok(()),
             () = done.closed() => Ok(()),
             ended = take_in(Arc::new(service), Incoming::new(body), budget, &done) => ended,
         }

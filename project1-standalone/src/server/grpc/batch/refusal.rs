@@ -14,9 +14,9 @@
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
-use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use prost::encoding::message;
 use proto::errorpb::{self, RaftEntryTooLarge, ServerIsBusy};
 use proto::tikvpb::batch_commands_request::request::Cmd;
@@ -99,7 +99,7 @@ impl Refusals {
             _ => return None,
         };
         let sort = (kind.min(255), status.code().into());
-        if self.logged.lock().unwrap_or_else(PoisonError::into_inner).insert(sort) {
+        if self.logged.lock().insert(sort) {
             tracing::warn!("{}", status.message());
         }
         let mut encoded = Vec::new();

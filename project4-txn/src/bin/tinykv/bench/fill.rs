@@ -42,6 +42,9 @@ impl Load {
     /// # Errors
     /// The error of the first write that failed.
     pub async fn fill(self: &Arc<Self>, tell: impl Fn(Progress)) -> Result<(), AnyError> {
+        if self.workload == Workload::Bank {
+            self.close_wrong_bank().await?;
+        }
         let counts = Arc::new(Counts::default());
         let mut loaders = JoinSet::new();
         for loader in 0..CONCURRENT_LOADERS {

@@ -47,6 +47,7 @@ use crate::client::Client;
 use crate::client::transaction::Protocol;
 use crate::show::say;
 
+pub use read_back::MIN_PAUSE;
 pub use run::{Load, Outcome, Progress, run};
 
 /// The default number of accounts.
@@ -220,7 +221,7 @@ pub async fn command(args: Args) -> Result<(), AnyError> {
         report::end_of_line();
     }
     let outcome = run(&load, report::line).await;
-    client.settled().await;
+    client.finish_background_work().await;
     let outcome = outcome?;
     if args.json {
         say(report::json(&args, &outcome))?;

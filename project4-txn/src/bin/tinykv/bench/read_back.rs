@@ -15,7 +15,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rand::{RngExt as _, SeedableRng as _};
@@ -29,6 +28,9 @@ use super::run::{Kind, Load, OperationError};
 /// The percentage of checks among the operations.
 const CHECK_OPERATIONS_PERCENT: u32 = 10;
 
+/// The shortest wait that counts as a pause. It is just below the shortest election timeout.
+pub const MIN_PAUSE: Duration = Duration::from_millis(250);
+
 /// The state of a run, for its report and for the dashboard.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Summary {
@@ -40,8 +42,10 @@ pub struct Summary {
     pub unknown: u64,
     /// The longest time for which a client is now waiting for a success.
     pub longest_current_wait: Duration,
-    /// The longest such wait, as of the end of each operation. That may have failed.
+    /// The longest such wait that has ended.
     pub longest_wait: Duration,
+    /// The number of the ended waits that were [pauses](MIN_PAUSE).
+    pub pauses: u64,
 }
 
 /// The clients' record of their writes, by the writes' numbers.
@@ -59,9 +63,19 @@ pub(super) struct Writes {
     /// The time since which each client is waiting for a success.
     waiting_since: BTreeMap<u32, Instant>,
     longest_wait: Duration,
+    pauses: u64,
 }
 
 impl Writes {
+    /// Ends a client's wait, after a success or at the end of the run.
+    fn end_wait(&mut self, client: u32) {
+        let Some(waited) = self.waiting_since.remove(&client).map(|since| since.elapsed()) else {
+            return;
+        };
+        self.longest_wait = self.longest_wait.max(waited);
+        self.pauses += u64::from(waited >= MIN_PAUSE);
+    }
+
     /// Returns the number for a new write.
     fn begin(&mut self) -> u64 {
         let number = self.next_number;
@@ -101,6 +115,7 @@ impl Writes {
                 .max()
                 .unwrap_or_default(),
             longest_wait: self.longest_wait,
+            pauses: self.pauses,
         }
     }
 }
@@ -112,14 +127,9 @@ fn prefix(number: u64) -> String {
 }
 
 impl Load {
-    fn writes(&self) -> MutexGuard<'_, Writes> {
-        // No code panics while it holds the mutex.
-        self.writes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the state of the workload `read-back`.
     pub fn summary(&self) -> Summary {
-        self.writes().summary()
+        self.writes.lock().summary()
     }
 
     /// Returns a write's key. It ends with the run's time, so that no earlier run has written it.
@@ -138,30 +148,33 @@ impl Load {
         rng: &mut ChaCha8Rng,
     ) -> Result<Kind, OperationError> {
         // After a failure the wait goes on, because the cluster has not recovered.
-        let began = *self.writes().waiting_since.entry(client).or_insert_with(Instant::now);
+        self.writes.lock().waiting_since.entry(client).or_insert_with(Instant::now);
         // A check of nothing would count as a success, even if the cluster refuses all writes.
         let is_check =
             rng.random_range(0..100) < CHECK_OPERATIONS_PERCENT && self.summary().acknowledged > 0;
         let done = if is_check {
-            let portion = self.writes().next_portion(self.batch() as u64);
+            let portion = self.writes.lock().next_portion(self.batch() as u64);
             self.check(portion).await.map(|()| Kind::Scan)
         } else {
             self.write_new_key().await.map(|()| Kind::Insert)
         };
-        let mut writes = self.writes();
         if done.is_ok() {
-            writes.waiting_since.remove(&client);
+            self.end_wait(client);
         }
-        writes.longest_wait = writes.longest_wait.max(began.elapsed());
         done
     }
 
+    /// Records that a client no longer waits for a success.
+    pub(super) fn end_wait(&self, client: u32) {
+        self.writes.lock().end_wait(client);
+    }
+
     async fn write_new_key(&self) -> Result<(), OperationError> {
-        let number = self.writes().begin();
+        let number = self.writes.lock().begin();
         let answer = raw_put(&self.client, self.key_of(number).into(), self.value_of(number)).await;
         match answer {
-            Ok(()) => self.writes().acknowledge(number),
-            Err(_) => self.writes().unknown_count += 1,
+            Ok(()) => self.writes.lock().acknowledge(number),
+            Err(_) => self.writes.lock().unknown_count += 1,
         }
         answer.map_err(OperationError::Error)
     }
@@ -169,7 +182,7 @@ impl Load {
     /// Reads a portion of the writes, and compares it with the acknowledged ones.
     async fn check(&self, portion: Range<u64>) -> Result<(), OperationError> {
         // Before the read: a write that is acknowledged during it may be missing.
-        let expected = self.writes().acknowledged_in(portion.clone());
+        let expected = self.writes.lock().acknowledged_in(portion.clone());
         if expected.is_empty() {
             return Ok(());
         }
@@ -184,7 +197,7 @@ impl Load {
                 None => "is missing",
                 Some(value) if *value != self.value_of(number) => "has another value",
                 Some(_) => {
-                    self.writes().unread.remove(&number);
+                    self.writes.lock().unread.remove(&number);
                     continue;
                 }
             };
@@ -199,7 +212,7 @@ impl Load {
     /// # Errors
     /// A write is lost, or the cluster does not answer.
     pub(super) async fn last_round(&self) -> Result<(), String> {
-        let count = self.writes().next_number;
+        let count = self.writes.lock().next_number;
         for start in (0..count).step_by(self.batch()) {
             let end = count.min(start + self.batch() as u64);
             self.check(start..end).await.map_err(|error| match error {
@@ -225,6 +238,18 @@ mod tests {
         writes.acknowledge(first);
         assert_eq!(writes.acknowledged_in(0..3), [first, third]);
         assert_eq!(writes.summary(), Summary { acknowledged: 2, ..Summary::default() });
+    }
+
+    #[test]
+    fn each_pause_counts_even_after_a_longer_one() {
+        let mut writes = Writes::default();
+        for waited in [4 * MIN_PAUSE, MIN_PAUSE] {
+            writes.waiting_since.insert(1, Instant::now() - waited);
+            writes.end_wait(1);
+        }
+        let Summary { pauses, longest_wait, longest_current_wait, .. } = writes.summary();
+        assert_eq!((pauses, longest_current_wait), (2, Duration::ZERO));
+        assert!(longest_wait >= 4 * MIN_PAUSE);
     }
 
     #[test]

@@ -1,10 +1,11 @@
 //! The clients and their statistics.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
+use parking_lot::Mutex;
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 use standalone::server::SystemClock;
@@ -308,6 +309,7 @@ async fn work(load: Arc<Load>, n: u32) -> Tally {
             }
         }
     }
+    load.end_wait(n);
     tally
 }
 

@@ -1,31 +1,25 @@
 //! A small client that finds the leader of each region and retries where that helps.
 //!
-//! Its region map is a cache, filled from PD. If a store names another leader, the entry is
-//! corrected. Any other wrong entry is removed, and the next request asks PD again.
+//! `routes` has its map of the regions, and `retries` decides about the next attempt.
 
 mod calls;
 pub mod pd;
+mod retries;
+mod routes;
 pub mod single_key;
 mod stream;
 pub mod transaction;
 mod tso;
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::sync::Arc;
 
 use multiraft::raftstore::keys;
-use multiraft::raftstore::server::Pd;
-use proto::errorpb;
+use parking_lot::Mutex;
 use proto::kvrpcpb::{Context, SplitRegionRequest};
 use proto::metapb::{Peer, Region};
-use proto::tikvpb::tikv_client::TikvClient;
-use standalone::raw::MAX_ANSWER_LEN;
 use standalone::server::{Security, task};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
-use tonic::transport::Channel;
-use tonic::{Code, Status};
 use txn::TimeStamp;
 use txn::client::{Request, Response};
 
@@ -34,18 +28,11 @@ use crate::gc::holds::Holds;
 use crate::show::show;
 use calls::Call;
 use pd::Scheduler;
+use retries::{ALL_ATTEMPTS_TIMEOUT, Attempt, MAX_RETRY_DELAY, attempt_after};
+pub use retries::{Again, Backoff, Failed};
+use routes::{Map, Route};
 use stream::CommandStream;
 use tso::Tso;
-
-/// The time limit for all attempts of a call.
-const ALL_ATTEMPTS_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The first pause between two attempts, and the longest.
-const BACK_OFF: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(200));
-
-/// The number of connections to each store. One would be enough for HTTP/2, but a single task would
-/// then handle it on each side.
-const CONNECTIONS_PER_STORE: usize = 4;
 
 /// A client for raw and transactional calls.
 pub struct Client {
@@ -58,53 +45,6 @@ pub struct Client {
     /// Background work of commits and rollbacks.
     background_work: Mutex<JoinSet<()>>,
     map: Mutex<Map>,
-}
-
-#[derive(Default)]
-struct Map {
-    /// The regions by their first position. Outdated entries may overlap; then the one with the
-    /// higher start is used.
-    regions: BTreeMap<Vec<u8>, Route>,
-    addresses: BTreeMap<u64, String>,
-    connections: BTreeMap<String, Connections>,
-    streams: BTreeMap<String, CommandStream>,
-}
-
-/// A region and its presumed leader.
-#[derive(Clone)]
-struct Route {
-    region: Region,
-    leader: Peer,
-}
-
-/// The connections to a store, used in turn.
-struct Connections {
-    all: Vec<TikvClient<Channel>>,
-    next_index: usize,
-}
-
-/// The reason why a call failed.
-#[derive(Debug, thiserror::Error)]
-pub enum Failed {
-    /// All attempts failed. The last one may still have taken effect.
-    #[error(
-        "gave up after {} s; the last answer: {_0}. `tinykv ctl store` and `region` show what PD \
-         knows",
-        ALL_ATTEMPTS_TIMEOUT.as_secs()
-    )]
-    GaveUp(String),
-    /// The call had no effect, and a retry would not help.
-    #[error("{0}")]
-    Refused(String),
-}
-
-/// The result of a failed attempt.
-enum Attempt {
-    /// The store has named another leader. Retry there at once.
-    Elsewhere,
-    /// Retry after a pause. Contains the reason.
-    Later(String),
-    Refused(String),
 }
 
 impl Client {
@@ -132,19 +72,17 @@ impl Client {
     }
 
     /// Starts work in the background.
-    pub fn behind(&self, work: impl Future<Output = ()> + Send + 'static) {
-        let mut behind = self.background_work.lock().unwrap_or_else(PoisonError::into_inner);
+    pub fn spawn_in_background(&self, work: impl Future<Output = ()> + Send + 'static) {
+        let mut tasks = self.background_work.lock();
         // Remove finished tasks first.
-        while behind.try_join_next().is_some() {}
-        behind.spawn(task(work));
+        while tasks.try_join_next().is_some() {}
+        tasks.spawn(task(work));
     }
 
     /// Waits until all background work is done. Call this before the process ends.
-    pub async fn settled(&self) {
-        let behind = std::mem::take(
-            &mut *self.background_work.lock().unwrap_or_else(PoisonError::into_inner),
-        );
-        behind.join_all().await;
+    pub async fn finish_background_work(&self) {
+        let tasks = std::mem::take(&mut *self.background_work.lock());
+        tasks.join_all().await;
         self.holds.update().await;
     }
 
@@ -158,11 +96,6 @@ impl Client {
         &self.pd
     }
 
-    fn map(&self) -> MutexGuard<'_, Map> {
-        // No code panics while it holds the mutex.
-        self.map.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns a timestamp that is larger than all that were issued before this call.
     ///
     /// # Errors
@@ -174,7 +107,7 @@ impl Client {
             match self.timestamp_once().await {
                 Ok(ts) => return Ok(ts),
                 Err(why) if Instant::now() >= deadline => return Err(Failed::GaveUp(why)),
-                Err(_) => sleep(BACK_OFF.1).await,
+                Err(_) => sleep(MAX_RETRY_DELAY).await,
             }
         }
     }
@@ -276,7 +209,7 @@ impl Client {
             },
             Err(status) => {
                 self.forget(route.region.id);
-                Err(Again(judged(&status, &address)))
+                Err(Again(attempt_after(&status, &address)))
             }
         }
     }
@@ -303,7 +236,8 @@ impl Client {
         let (connection, address) = self.store(store).await.map_err(Attempt::why)?;
         let response = if self.uses_streams {
             let open = || CommandStream::new(connection);
-            let stream = self.map().streams.entry(address.clone()).or_insert_with(open).clone();
+            let stream =
+                self.map.lock().streams.entry(address.clone()).or_insert_with(open).clone();
             stream.deliver(request).await
         } else {
             Box::pin(calls::deliver(request, connection)).await
@@ -317,81 +251,9 @@ impl Client {
             }
             Err(status) => {
                 self.forget(region);
-                Err(judged(&status, &address).why())
+                Err(attempt_after(&status, &address).why())
             }
         }
-    }
-
-    /// Returns the region at a position, from the map or from PD.
-    async fn route(&self, position: &[u8]) -> Result<Route, Attempt> {
-        let known = self.map().route(position);
-        if let Some(route) = known {
-            return Ok(route);
-        }
-        let found = self.pd.region_at(position).await.map_err(Attempt::Later)?;
-        let (Some(region), Some(leader)) = (found.region, found.leader) else {
-            let text = format!("PD at {} knows no leader for the key's region", self.pd.address());
-            return Err(Attempt::Later(text));
-        };
-        let route = Route { region, leader };
-        self.map().regions.insert(route.region.start_key.to_vec(), route.clone());
-        Ok(route)
-    }
-
-    /// Returns a connection to a store, and a text with its id and address for messages.
-    async fn store(&self, id: u64) -> Result<(TikvClient<Channel>, String), Attempt> {
-        if !self.map().addresses.contains_key(&id) {
-            let stores = self.pd.stores().await.map_err(Attempt::Later)?;
-            self.map().addresses = stores.into_iter().map(|s| (s.id, s.address)).collect();
-        }
-        let mut map = self.map();
-        let address = map.addresses.get(&id).cloned();
-        let address = address.ok_or_else(|| Attempt::Later(format!("PD has no store {id}")))?;
-        let store = map.connection(&address, self.pd.line()).map_err(Attempt::Refused)?;
-        Ok((store, format!("store {id} at {address}")))
-    }
-
-    /// Updates the region map after a region error. `asked` is the peer that returned it.
-    fn learn(&self, region: u64, asked: Peer, error: &errorpb::Error) -> Attempt {
-        if let Some(leader) = error.not_leader.as_ref().and_then(|not| not.leader)
-            && leader.id != asked.id
-        {
-            if let Some(route) = self.map().regions.values_mut().find(|r| r.region.id == region) {
-                route.leader = leader;
-            }
-            return Attempt::Elsewhere;
-        }
-        // This is how a store sends any final refusal that has no other place.
-        if error.raft_entry_too_large.is_some() {
-            return Attempt::Refused(error.message.clone());
-        }
-        if error.store_not_match.is_some() {
-            // The store's name may be right by now, but only a new connection resolves it again.
-            let mut map = self.map();
-            map.connections.clear();
-            map.streams.clear();
-        }
-        self.forget(region);
-        Attempt::Later(error.message.clone())
-    }
-
-    /// Removes a region and its store's address from the map, because one of them may be out of
-    /// date.
-    fn forget(&self, region: u64) {
-        let mut map = self.map();
-        let Map { regions, addresses, .. } = &mut *map;
-        regions.retain(|_, route| {
-            let stays = route.region.id != region;
-            if !stays {
-                addresses.remove(&route.leader.store_id);
-            }
-            stays
-        });
-    }
-
-    /// Returns the number of regions in the client's map.
-    pub(crate) fn known_regions(&self) -> usize {
-        self.map().regions.len()
     }
 
     /// Groups keys by their current region, so that each region gets one request. The keys must be
@@ -421,84 +283,5 @@ impl Client {
             last = Some(region);
         }
         Ok(parts)
-    }
-}
-
-/// A failed attempt.
-pub struct Again(Attempt);
-
-impl Again {
-    /// Waits until the next attempt.
-    ///
-    /// # Errors
-    /// A retry would not help, or the time limit is reached.
-    pub async fn wait(self, backoff: &mut Backoff) -> Result<(), Failed> {
-        match &self.0 {
-            Attempt::Refused(why) => return Err(Failed::Refused(why.clone())),
-            Attempt::Elsewhere => {}
-            Attempt::Later(_) => {
-                sleep(backoff.pause).await;
-                backoff.pause = (backoff.pause * 2).min(BACK_OFF.1);
-            }
-        }
-        if Instant::now() >= backoff.deadline { Err(Failed::GaveUp(self.0.why())) } else { Ok(()) }
-    }
-}
-
-impl Attempt {
-    fn why(self) -> String {
-        match self {
-            Attempt::Elsewhere => "the region has a new leader".into(),
-            Attempt::Later(why) | Attempt::Refused(why) => why,
-        }
-    }
-}
-
-/// The remaining time for the attempts of a call.
-pub struct Backoff {
-    deadline: Instant,
-    pause: Duration,
-}
-
-impl Backoff {
-    /// Starts with the full time limit.
-    pub fn new() -> Backoff {
-        Backoff { deadline: Instant::now() + ALL_ATTEMPTS_TIMEOUT, pause: BACK_OFF.0 }
-    }
-}
-
-impl Map {
-    fn route(&self, position: &[u8]) -> Option<Route> {
-        let (_, route) = self.regions.range(..=position.to_vec()).next_back()?;
-        let end = &route.region.end_key;
-        (end.is_empty() || position < &end[..]).then(|| route.clone())
-    }
-
-    fn connection(&mut self, address: &str, pd: &Pd) -> Result<TikvClient<Channel>, String> {
-        if !self.connections.contains_key(address) {
-            let endpoint = pd
-                .endpoint(address)
-                .map_err(|e| format!("a store has the invalid address {address}: {e}"))?;
-            let connect = || {
-                TikvClient::new(endpoint.connect_lazy()).max_decoding_message_size(MAX_ANSWER_LEN)
-            };
-            let all = (0..CONNECTIONS_PER_STORE).map(|_| connect()).collect();
-            self.connections.insert(address.to_owned(), Connections { all, next_index: 0 });
-        }
-        let store = self.connections.get_mut(address).ok_or("it was just put there")?;
-        store.next_index = (store.next_index + 1) % CONNECTIONS_PER_STORE;
-        Ok(store.all[store.next_index].clone())
-    }
-}
-
-/// Decides whether a gRPC status allows a retry. A failed connection allows one, because no store
-/// has refused the request.
-fn judged(status: &Status, who: &str) -> Attempt {
-    let why = format!("{who}: {}", standalone::server::with_causes(status));
-    match status.code() {
-        Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled | Code::Unknown => {
-            Attempt::Later(why)
-        }
-        _ => Attempt::Refused(why),
     }
 }

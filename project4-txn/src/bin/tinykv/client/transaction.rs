@@ -297,7 +297,7 @@ impl Txn {
             other => Err(self.failed(other)),
         };
         if self.decider.is_busy() {
-            self.shared.clone().behind(self.finish());
+            self.shared.clone().spawn_in_background(self.finish());
         }
         outcome
     }

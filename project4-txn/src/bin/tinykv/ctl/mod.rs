@@ -11,7 +11,9 @@
 mod cluster;
 mod data;
 mod gc;
+mod health;
 mod mvcc;
+mod observe;
 mod pages;
 mod play;
 mod repl;
@@ -30,9 +32,9 @@ use crate::client::Client;
 use crate::client::pd::Scheduler;
 use crate::client::transaction::Txn;
 use crate::show;
+pub use health::Degraded;
 use pages::NamedPd;
 use schedulers::Address;
-pub use stores::Degraded;
 
 /// The addresses of a playground with the default options.
 pub const DEFAULT_PD: &str = "127.0.0.1:2379";
@@ -192,7 +194,7 @@ pub async fn run(args: Args) -> Result<(), AnyError> {
     };
     // An open transaction would keep its hold on the safe point.
     drop(session.txn);
-    session.client.settled().await;
+    session.client.finish_background_work().await;
     done
 }
 

@@ -1,4 +1,4 @@
-//! Finds the status pages for an order, and checks that they are those of the named PD.
+//! Finds the scheduler's HTTP address for a command, and checks that it belongs to the named PD.
 //!
 //! `--pd` and `--status` have separate defaults, so they may lead to different clusters. The cluster's
 //! id does not tell a clone from its original. So the pages also list their scheduler's addresses, which

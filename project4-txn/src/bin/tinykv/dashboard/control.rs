@@ -5,7 +5,7 @@
 //! loop.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Path, Query, Request, State};
@@ -16,11 +16,12 @@ use axum::routing::post;
 use multiraft::raftstore::server::Links;
 use multiraft::scheduler::Change;
 use multiraft::scheduler::server::Driver;
+use parking_lot::Mutex;
 use raftkv::{RegionId, StoreId};
 use serde_json::{Value, json};
 use standalone::server::Security;
 use tokio::sync::{OnceCell, mpsc, oneshot};
-use txn::server::{Slot, State as StoreState, unknown_store};
+use txn::server::{Slot, unknown_store};
 
 use super::guard;
 use super::workloads::{Runner, view_of_bank, view_of_read_back};
@@ -99,7 +100,7 @@ impl Control {
     pub fn told(&self, pd: &str, slots: Vec<Slot>) {
         // PD's address never changes, so ignore the error of a later call.
         let _ = self.pd_addr.set(pd.to_owned());
-        *self.slots.lock().unwrap_or_else(PoisonError::into_inner) = slots;
+        *self.slots.lock() = slots;
     }
 
     /// Adds the playground's state to a view.
@@ -110,17 +111,13 @@ impl Control {
         view["default_status"] = DEFAULT_STATUS.into();
         view["links"] = json!(self.links.all());
         view["bank"] = view_of_bank(&self.bank).into();
+        view["has_bank_failed"] = self.bank.has_failed().into();
         view["read_back"] = view_of_read_back(&self.read_back).into();
-        let slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        for store in view["stores"].as_array_mut().into_iter().flatten() {
-            let Some(slot) = slots.iter().find(|slot| store["id"] == slot.id) else { continue };
-            store["runs"] = (slot.state == StoreState::Runs).into();
-            store["why"] = match slot.state {
-                StoreState::Runs => Value::Null,
-                StoreState::Stopped => "stopped".into(),
-                StoreState::Killed => "killed".into(),
-            };
-        }
+    }
+
+    /// Returns the playground's stores.
+    pub(super) fn slots(&self) -> Vec<Slot> {
+        self.slots.lock().clone()
     }
 
     async fn command(&self, command: PlaygroundCommand) -> Result<String, String> {
@@ -214,7 +211,7 @@ async fn link(
     State((control, _)): State<Shared>,
     Path((one, other, what)): Path<(StoreId, StoreId, String)>,
 ) -> HttpResult {
-    let slots = control.slots.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    let slots = control.slots();
     let known = || slots.iter().map(|slot| slot.id);
     if let Some(id) = [one, other].into_iter().find(|id| known().all(|known| known != *id)) {
         return http_result(Err(unknown_store(id, known())));

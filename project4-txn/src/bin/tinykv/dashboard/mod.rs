@@ -41,7 +41,7 @@ use axum::{Json, Router};
 use futures_util::{Stream, StreamExt as _};
 use multiraft::scheduler::server::Driver;
 use serde_json::Value;
-use standalone::server::{Stop, SystemClock, task};
+use standalone::server::{Beats, CancellationToken, SystemClock, task};
 use tokio::sync::watch;
 use tokio_stream::wrappers::WatchStream;
 use txn::server::Watch;
@@ -82,7 +82,9 @@ const FILES: [(&str, &str, &str); 11] = [
 pub fn of_scheduler(driver: Arc<Driver>, collector: Arc<Collector>) -> Router {
     let gc = gc_page(driver.clone(), collector.clone());
     let stop = driver.stop();
-    let views = publish(stop.clone(), move || view::of_cluster(driver.clone(), collector.clone()));
+    let views = publish(stop.clone(), move || {
+        view::of_cluster(driver.clone(), collector.clone(), Vec::new())
+    });
     pages(views, "", stop).merge(gc)
 }
 
@@ -98,7 +100,7 @@ pub fn of_playground(
     let views = publish(stop.clone(), move || {
         let (asked, seen, collector) = (asked.clone(), seen.clone(), collector.clone());
         async move {
-            let mut view = view::of_cluster(asked, collector).await;
+            let mut view = view::of_cluster(asked, collector, seen.slots()).await;
             seen.add_to(&mut view);
             view
         }
@@ -126,14 +128,17 @@ pub fn of_store(watch: Watch) -> Router {
 }
 
 /// Creates a view every second while a browser is connected, until `stop`.
-fn publish<F>(stop: Stop, make: impl Fn() -> F + Send + 'static) -> watch::Sender<String>
+fn publish<F>(
+    stop: CancellationToken,
+    make: impl Fn() -> F + Send + 'static,
+) -> watch::Sender<String>
 where
     F: Future<Output = Value> + Send,
 {
     let (views, _) = watch::channel(String::new());
     let publisher = views.clone();
     tokio::spawn(task(async move {
-        let mut beats = stop.beats(REFRESH_INTERVAL);
+        let mut beats = Beats::new(stop, REFRESH_INTERVAL);
         while beats.wait().await {
             if publisher.receiver_count() > 0 {
                 publisher.send_replace(make().await.to_string());
@@ -147,10 +152,10 @@ where
 struct Pages {
     views: watch::Sender<String>,
     html: Arc<str>,
-    stop: Stop,
+    stop: CancellationToken,
 }
 
-fn pages(views: watch::Sender<String>, token: &str, stop: Stop) -> Router {
+fn pages(views: watch::Sender<String>, token: &str, stop: CancellationToken) -> Router {
     let html = HTML.replace("{token}", token).replace("{process}", &PROCESS).into();
     let mut router = Router::new().route("/", get(page)).route("/dashboard/events", get(events));
     for (path, kind, text) in FILES {
@@ -172,5 +177,5 @@ async fn events(
     // Wait for the next view. The last one may be old if no browser was connected.
     let views = WatchStream::from_changes(pages.views.subscribe());
     let events = views.map(|view| Ok(Event::default().id(&*PROCESS).data(view)));
-    Sse::new(events.take_until(pages.stop.stopped())).keep_alive(KeepAlive::default())
+    Sse::new(events.take_until(pages.stop.cancelled_owned())).keep_alive(KeepAlive::default())
 }

@@ -35,6 +35,7 @@ pub(super) async fn of(watch: &Watch) -> Value {
         "unknown_lags": lags.iter().filter(|(_, lag)| lag.is_none()).count(),
         // By peer, so that the page can show each follower of a region.
         "lags": lags,
+        "serves": watch.serves(&peers),
         "certificate": standalone::server::expiry::warning(),
         "old_locks": watch.old_locks().await,
         "asleep": peers.iter().filter(|peer| peer.asleep).count(),

@@ -5,16 +5,17 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use multiraft::raftstore::PeerReport;
-use multiraft::scheduler::server::{Driver, Times};
+use multiraft::scheduler::server::{Driver, StoreStatus, Times};
 use multiraft::scheduler::{Cluster, RegionInfo, StoreInfo};
 use proto::metapb::{Peer, PeerRole, Region};
 use proto::pdpb::{GetGcSafePointRequest, RequestHeader};
+use serde::Serialize;
 use serde_json::{Value, json};
 use standalone::keys::TAIL_START;
 use standalone::server::SystemClock;
 use txn::TimeStamp;
 use txn::mvcc::key;
-use txn::server::Watch;
+use txn::server::{Slot, State, Watch};
 
 use super::numbers;
 use crate::gc::Collector;
@@ -25,8 +26,26 @@ use crate::show::show;
 /// The maximum number of regions in a view. More would be unreadable.
 const MAX_SHOWN_REGIONS: usize = 2_000;
 
-/// Returns the scheduler's state with the metrics of each store.
-pub(super) async fn of_cluster(driver: Arc<Driver>, collector: Arc<Collector>) -> Value {
+/// The card of a store.
+#[derive(Serialize)]
+struct StoreView {
+    #[serde(flatten)]
+    status: StoreStatus,
+    used_mib: Option<u64>,
+    free_mib: Option<u64>,
+    short_of_space: bool,
+    numbers: Option<Value>,
+    /// In a playground: whether the store runs, and otherwise `stopped` or `killed`.
+    runs: Option<bool>,
+    why: Option<&'static str>,
+}
+
+/// Returns the scheduler's state with the metrics of each store. Only a playground has `slots`.
+pub(super) async fn of_cluster(
+    driver: Arc<Driver>,
+    collector: Arc<Collector>,
+    slots: Vec<Slot>,
+) -> Value {
     let pages = driver.call(|cluster, _| {
         let known = cluster.stores().filter(|info| !info.is_tombstone());
         known.map(|info| (info.id(), info.store.status_address.clone())).collect::<Vec<_>>()
@@ -37,7 +56,7 @@ pub(super) async fn of_cluster(driver: Arc<Driver>, collector: Arc<Collector>) -
         join_all(asked).await.into_iter().filter_map(|(id, told)| Some((id, told?))).collect();
     let timestamps = driver.timestamps();
     let mut view = driver
-        .call(|cluster, times| cluster_view(cluster, times, &told, timestamps))
+        .call(|cluster, times| cluster_view(cluster, times, &told, &slots, timestamps))
         .unwrap_or_else(|status| json!({ "error": status.message() }));
     view["certificate"] = standalone::server::expiry::warning().into();
     view["gc"] = of_gc(&driver, &collector);
@@ -65,6 +84,7 @@ fn cluster_view(
     cluster: &Cluster,
     times: Times,
     told: &BTreeMap<u64, Value>,
+    slots: &[Slot],
     timestamps: u64,
 ) -> Value {
     let lags = lags(told);
@@ -79,10 +99,13 @@ fn cluster_view(
             };
             peer_view(peer, state, lags.get(&peer.id).copied())
         });
-        region_view(&info.region, info.leader_store(), Some(info.size >> 20), peers.collect())
+        region_view(&info.region, serving_store(info, told), Some(info.size >> 20), peers.collect())
     });
     let live = cluster.stores().filter(|info| !info.is_tombstone());
-    let stores = live.map(|info| store_view(cluster, info, times, told.get(&info.id())));
+    let stores = live.map(|info| {
+        let slot = slots.iter().find(|slot| slot.id == info.id());
+        store_view(StoreStatus::of(cluster, info, times), info, told.get(&info.id()), slot)
+    });
     let ended = cluster.operators().history().map(|ended| {
         json!({
             "operator": ended.operator.to_string(),
@@ -105,24 +128,43 @@ fn cluster_view(
     })
 }
 
-fn store_view(cluster: &Cluster, info: &StoreInfo, times: Times, told: Option<&Value>) -> Value {
-    let regions = cluster.regions().on_store(info.id()).cloned().unwrap_or_default();
+/// Returns the store that answers a region's reads, or 0. The scheduler keeps the last leader until
+/// another one reports, so the stores' own word comes first.
+fn serving_store(info: &RegionInfo, told: &BTreeMap<u64, Value>) -> u64 {
+    let serves = |store: u64| told.get(&store)?["serves"][info.region.id.to_string()].as_bool();
+    let last_leader = info.leader_store();
+    let mut stores =
+        [last_leader].into_iter().chain(info.region.peers.iter().map(|peer| peer.store_id));
+    let unconfirmed = if serves(last_leader).is_none() { last_leader } else { 0 };
+    stores.find(|&store| serves(store) == Some(true)).unwrap_or(unconfirmed)
+}
+
+/// Returns the number of regions that a store serves by its own word.
+fn served_regions(numbers: &Value) -> Option<usize> {
+    Some(numbers["serves"].as_object()?.values().filter(|serves| **serves == true).count())
+}
+
+fn store_view(
+    status: StoreStatus,
+    info: &StoreInfo,
+    told: Option<&Value>,
+    slot: Option<&Slot>,
+) -> StoreView {
     let measured = info.stats.as_ref().filter(|stats| stats.capacity > 0);
-    json!({
-        "id": info.id(),
-        "address": info.store.address,
-        "state": info.store.state().as_str_name(),
-        "health": format!("{:?}", info.health(times.uptime, cluster.config())),
-        "stuck": info.stats.as_ref().is_some_and(|stats| stats.is_busy),
-        "silent_ms": times.uptime.saturating_sub(info.heard),
-        "regions": regions.peers(),
-        "leaders": regions.leaders.len(),
-        "size_mib": regions.size >> 20,
-        "used_mib": info.stats.as_ref().map(|stats| stats.used_size >> 20),
-        "short_of_space": info.stats.as_ref().is_some_and(|stats| stats.is_short_of_space),
-        "free_mib": measured.map(|stats| stats.available >> 20),
-        "numbers": told,
-    })
+    let leaders = told.and_then(served_regions).unwrap_or(status.leaders);
+    StoreView {
+        status: StoreStatus { leaders, ..status },
+        used_mib: info.stats.as_ref().map(|stats| stats.used_size >> 20),
+        free_mib: measured.map(|stats| stats.available >> 20),
+        short_of_space: info.stats.as_ref().is_some_and(|stats| stats.is_short_of_space),
+        numbers: told.cloned(),
+        runs: slot.map(|slot| slot.state == State::Runs),
+        why: slot.and_then(|slot| match slot.state {
+            State::Runs => None,
+            State::Stopped => Some("stopped"),
+            State::Killed => Some("killed"),
+        }),
+    }
 }
 
 /// Returns the log lag of each follower, by peer, as reported by the leaders' stores.
@@ -138,25 +180,33 @@ pub(super) async fn of_store(watch: Watch) -> Value {
     peers.sort_by(|a, b| a.region.start_key.cmp(&b.region.start_key));
     let regions: Vec<Value> = peers.iter().take(MAX_SHOWN_REGIONS).map(own_region).collect();
     let size: u64 = peers.iter().map(|peer| peer.size).sum();
+    let status = StoreStatus {
+        id: watch.store(),
+        address: String::new(),
+        state: "Up",
+        health: "Alive".into(),
+        stuck: numbers::is_stuck(&watch),
+        silent_ms: None,
+        regions: peers.len(),
+        leaders: peers.iter().filter(|peer| peer.leads).count(),
+        pending: 0,
+        size_mib: size >> 20,
+    };
+    let store = StoreView {
+        status,
+        used_mib: None,
+        free_mib: None,
+        short_of_space: false,
+        numbers: Some(numbers::of(&watch).await),
+        runs: None,
+        why: None,
+    };
     json!({
         "from": format!("store {}", watch.store()),
         "cluster": null,
         "at_ms": SystemClock.unix_millis(),
         "regions": regions,
-        "stores": [{
-            "id": watch.store(),
-            "address": "",
-            "state": "Up",
-            "health": "Alive",
-            "stuck": numbers::is_stuck(&watch),
-            "silent_ms": null,
-            "regions": peers.len(),
-            "leaders": peers.iter().filter(|peer| peer.leads).count(),
-            "size_mib": size >> 20,
-            "used_mib": null,
-            "free_mib": null,
-            "numbers": numbers::of(&watch).await,
-        }],
+        "stores": [store],
         "operators": [],
         "ended": [],
         "tso": null,

@@ -2,14 +2,15 @@
 //!
 //! `read-back` needs only a cluster. The bank needs the client of stage 4D.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use standalone::server::task;
 use txn::server::Part;
 
 use crate::AnyError;
-use crate::bench::{Load, Outcome, Progress, Workload, run};
+use crate::bench::{Load, MIN_PAUSE, Outcome, Progress, Workload, run};
 use crate::client::Client;
 
 /// Starts and ends one workload, and remembers its last run. Clones share the state.
@@ -43,9 +44,9 @@ impl Runner {
         Runner { workload, last: Arc::default() }
     }
 
-    fn last(&self) -> MutexGuard<'_, Option<Run>> {
-        // No code panics while it holds the mutex.
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Returns true if the last run has ended with an error.
+    pub(super) fn has_failed(&self) -> bool {
+        self.last.lock().as_ref().is_some_and(|run| matches!(run.phase, Phase::Ended(Err(_))))
     }
 
     /// Returns the workload's name for messages.
@@ -60,7 +61,7 @@ impl Runner {
     pub(super) fn start(&self, client: Arc<Client>, clients: u32) -> Result<String, String> {
         self.workload.require_stages()?;
         let name = self.name();
-        let mut last = self.last();
+        let mut last = self.last.lock();
         if last.as_ref().is_some_and(|run| !run.has_ended()) {
             return Err(format!("a {name} is already running: end it first"));
         }
@@ -80,7 +81,7 @@ impl Runner {
     }
 
     fn enter(&self, phase: Phase) {
-        if let Some(run) = self.last().as_mut() {
+        if let Some(run) = self.last.lock().as_mut() {
             run.phase = phase;
         }
     }
@@ -91,7 +92,7 @@ impl Runner {
     /// The workload is not running.
     pub(super) fn end(&self) -> Result<String, String> {
         let name = self.name();
-        match self.last().as_ref() {
+        match self.last.lock().as_ref() {
             Some(run) if !run.has_ended() => run.load.end(),
             _ => return Err(format!("no {name} is running")),
         }
@@ -104,7 +105,7 @@ pub(super) fn view_of_bank(bank: &Runner) -> Option<String> {
     if Part::Client.require().is_err() {
         return Some("needs stage 4D (extra credit)".into());
     }
-    let sentence = match &bank.last().as_ref()?.phase {
+    let sentence = match &bank.last.lock().as_ref()?.phase {
         Phase::Filling(0) => "opening accounts".into(),
         Phase::Filling(accounts) => format!("opening accounts: {accounts} so far"),
         Phase::Running(Progress { succeeded: done, per_second, failed, .. }) => format!(
@@ -121,7 +122,7 @@ pub(super) fn view_of_bank(bank: &Runner) -> Option<String> {
 
 /// Returns the type `ReadBack` of `page/readback.js`, or `None` before the first run.
 pub(super) fn view_of_read_back(read_back: &Runner) -> Option<Value> {
-    let last = read_back.last();
+    let last = read_back.last.lock();
     let run = last.as_ref()?;
     let summary = run.load.summary();
     let error = match &run.phase {
@@ -135,6 +136,8 @@ pub(super) fn view_of_read_back(read_back: &Runner) -> Option<Value> {
         "read_back": summary.read_back,
         "unknown": summary.unknown,
         "waiting_seconds": summary.longest_current_wait.as_secs_f64(),
+        "is_paused": summary.longest_current_wait >= MIN_PAUSE,
+        "pauses": summary.pauses,
         "longest_wait_seconds": summary.longest_wait.as_secs_f64(),
     }))
 }

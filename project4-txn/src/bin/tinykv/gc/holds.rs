@@ -4,9 +4,10 @@
 //! short transactions never ask for it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use standalone::server::task;
 use tokio::time::{Instant, sleep};
 use txn::TimeStamp;
@@ -57,8 +58,7 @@ impl Holds {
     }
 
     fn open(&self) -> MutexGuard<'_, BTreeMap<TimeStamp, Instant>> {
-        // No code panics while it holds the mutex.
-        self.needs_hold_from.lock().unwrap_or_else(PoisonError::into_inner)
+        self.needs_hold_from.lock()
     }
 
     /// Adds a transaction. It gets the hold if it stays open.

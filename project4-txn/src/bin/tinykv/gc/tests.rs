@@ -7,9 +7,10 @@ use proto::kvrpcpb::{
     RawDeleteRequest, RawGetRequest, RawPutRequest, SplitRegionRequest,
 };
 use proto::tikvpb::tikv_client::TikvClient;
+use standalone::server::{Config, Standalone};
 use tonic::transport::Endpoint;
 use txn::mvcc::key::{encode, version_key};
-use txn::server::{Config, Pages, Playground, PlaygroundConfig, Solo};
+use txn::server::{Pages, Playground, PlaygroundConfig, start_solo};
 
 use super::round::Report;
 use super::*;
@@ -23,16 +24,16 @@ async fn connect(pd: std::net::SocketAddr) -> Arc<Client> {
     Arc::new(Client::connect(&pd.to_string(), &Security::default()).await.unwrap())
 }
 
-async fn solo() -> (Solo, Arc<Client>) {
+async fn solo() -> (Standalone, Arc<Client>) {
     let (addr, pd_addr) = (ANY_PORT.into(), ANY_PORT.into());
     let config = Config { addr, pd_addr, data: None, cache_bytes: 1 << 20 };
-    let server = Solo::start(&config).await.unwrap();
+    let server = start_solo(&config).await.unwrap();
     let client = connect(server.pd_addr()).await;
     (server, client)
 }
 
 async fn collect_all(client: &Client) -> Report {
-    client.settled().await;
+    client.finish_background_work().await;
     round::run(client, Duration::ZERO, &mut TimeStamp::default()).await.unwrap()
 }
 
@@ -233,7 +234,7 @@ async fn the_file_of_a_single_server_shrinks_after_deletions() {
     Part::Recovery.require().unwrap();
     let dir = tempfile::tempdir().unwrap();
     let (addr, pd_addr, data) = (ANY_PORT.into(), ANY_PORT.into(), Some(dir.path().into()));
-    let server = Solo::start(&Config { addr, pd_addr, data, cache_bytes: 1 << 20 }).await.unwrap();
+    let server = start_solo(&Config { addr, pd_addr, data, cache_bytes: 1 << 20 }).await.unwrap();
     let client = connect(server.pd_addr()).await;
     // The last value stays. It is near the end of the file, so redb cannot truncate the file.
     for n in 0..=40_u8 {

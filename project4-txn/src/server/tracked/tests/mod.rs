@@ -15,7 +15,7 @@ use standalone::engine::{CF_LOCK, CfName, Direction};
 use standalone::keys::KeyRange;
 use standalone::latches::Latches;
 use standalone::raw::RawApi;
-use standalone::server::{Stop, SystemClock, TikvService};
+use standalone::server::{CancellationToken, SystemClock, TikvService};
 use standalone::storage::{Cursor, DynCursor, MemReader, MemStorage};
 use tonic::Request;
 
@@ -132,7 +132,7 @@ impl TestStore {
         let raw = RawApi::new(tracked.clone(), Latches::new(), Arc::new(SystemClock));
         let timer = Arc::new(TokioTimer);
         let txn = TxnApi::new(tracked.clone(), Latches::new(), Concurrency::new(), timer);
-        let service = TxnService::new(TikvService::new(raw), txn.clone(), Stop::new());
+        let service = TxnService::new(TikvService::new(raw), txn.clone(), CancellationToken::new());
         let rollback = |n: u64| record(10 * n, &Write::rollback((10 * n).into(), true));
         write(&*tracked, (1..=count).map(rollback).chain(commit(5)).collect()).await;
         TestStore { disk, tracked, txn, service: service.with_tracker(tracker) }

@@ -1,8 +1,12 @@
 // Buttons that change the cluster. They exist only in the playground, and send the token from this page.
 import { el, text } from './dom.js';
 
+const ERROR_MS = 10000; // the time for which an error stays, even if the pointer passes another button
+const END = 'ctrl-c'; // ends a run in a terminal
+
 export function controls(token, bar, command, result) {
   let view = null;
+  let errorUntil = 0;
 
   // The addresses of this playground, unless they are the default ones.
   const flags = (program) => {
@@ -13,6 +17,7 @@ export function controls(token, bar, command, result) {
   };
   // `words` are the arguments of `tinykv ctl`; after a `!`, they are the arguments of `tinykv`.
   const commandLine = (words) => {
+    if (words === END) return END;
     const [program, ...rest] = (words.startsWith('!') ? words.slice(1) : `ctl ${words}`).split(' ');
     return ['cargo tinykv', program, ...flags(program), ...rest].join(' ');
   };
@@ -22,6 +27,7 @@ export function controls(token, bar, command, result) {
     text(command, line);
     text(result, said);
     result.className = isBad ? 'bad' : '';
+    errorUntil = isBad ? Date.now() + ERROR_MS : 0;
   };
   const act = async (path, line) => {
     show(line, 'sent');
@@ -37,7 +43,7 @@ export function controls(token, bar, command, result) {
   const button = (label, path, words, style = '') => {
     const preview = () => {
       const line = commandLine(now(words));
-      if (line !== command.textContent) show(line);
+      if (line !== command.textContent && Date.now() >= errorUntil) show(line);
     };
     const press = ({ currentTarget, detail }) => {
       const isSecondClick = detail > 1;
@@ -58,7 +64,7 @@ export function quote(word) {
 
 export function readBackButtons(box, control) {
   const words = '!bench read-back --clients 8';
-  box.append(control.button('run', 'read-back/run', words), control.button('end', 'read-back/end', words));
+  box.append(control.button('run', 'read-back/run', words), control.button('end', 'read-back/end', END));
 }
 
 export function actions(box, view, control) {
@@ -68,8 +74,9 @@ export function actions(box, view, control) {
     box.append(
       el('fieldset', {}, el('legend', {}, 'stores'), control.button('add an empty store', 'stores/add', 'add-store')),
       el('fieldset', {}, el('legend', {}, 'bank: transfers between 1,000 accounts, whose total must not change'), clients, ' clients ',
-        control.button('run', () => `bank/run?clients=${clients.value}`, words), control.button('end', 'bank/end', words), el('b', { id: 'bank', 'aria-live': 'polite' })),
+        control.button('run', () => `bank/run?clients=${clients.value}`, words), control.button('end', 'bank/end', END), el('b', { id: 'bank', 'aria-live': 'polite' })),
     );
   }
   text(box.querySelector('#bank'), view.bank || 'not started');
+  box.querySelector('#bank').classList.toggle('bad', view.has_bank_failed);
 }

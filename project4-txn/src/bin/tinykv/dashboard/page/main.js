@@ -6,7 +6,7 @@ import { duration, el, keyed, meet, number, text } from './dom.js';
 import { operators } from './operators.js';
 import { rates, together } from './rates.js';
 import { drawReadBack } from './readback.js';
-import { condition, forgetDeadLeaders, lackOfMajority, stores } from './stores.js';
+import { forgetDeadLeaders, lackOfMajority, stores, works } from './stores.js';
 import { details, strip } from './strip.js';
 
 const EVENTS = 200; // the maximum number of events on the page
@@ -72,8 +72,10 @@ function take(view) {
   draw(view, pace);
   charts(by('charts'));
   where(view.from === 'playground' ? `a playground, cluster ${view.cluster}` : `reported by ${view.from}${view.cluster ? `, cluster ${view.cluster}` : ''}`, false);
-  const alive = view.stores.filter((store) => condition(store) === 'alive').length;
-  totals({ regions: number(view.regions.length), 'stores alive': `${alive} of ${view.stores.length}`, 'reads/s': number(reads.rate), 'writes/s': number(writes.rate) });
+  const alive = view.stores.filter(works).length;
+  const served = view.regions.filter((region) => region.leader !== 0).length;
+  totals({ 'regions served': `${number(served)} of ${number(view.regions.length)}`, 'stores alive': `${alive} of ${view.stores.length}`,
+    'read calls/s': number(reads.rate), 'write calls/s': number(writes.rate) });
 }
 
 function note(view, said) {

@@ -11,6 +11,8 @@
  * @property {number} read_back
  * @property {number} unknown
  * @property {number} waiting_seconds The longest time for which a client is waiting for a success.
+ * @property {boolean} is_paused True if that wait is as long as an election.
+ * @property {number} pauses The number of such waits that have ended.
  * @property {number} longest_wait_seconds
  */
 
@@ -18,9 +20,6 @@
 
 /** The number of bars. */
 const SECONDS_SHOWN = 40;
-
-/** Just below the shortest election timeout of 0.3 s. A shorter wait is not an election. */
-const PAUSE_SECONDS = 0.25;
 
 /** @type {Second[]} */
 let seconds = [];
@@ -57,8 +56,7 @@ function remember(run) {
     return;
   }
   // A short pause can begin and end between two views.
-  const hasNewLongest = run.longest_wait_seconds > before.longest_wait_seconds;
-  const wasPaused = hasNewLongest && run.longest_wait_seconds >= PAUSE_SECONDS;
+  const wasPaused = run.pauses > before.pauses;
   const writes = run.acknowledged - before.acknowledged;
   seconds.push({ writes, isPaused: isPaused(run) || wasPaused });
   seconds = seconds.slice(-SECONDS_SHOWN);
@@ -66,7 +64,7 @@ function remember(run) {
 
 /** @param {ReadBack} run */
 function isPaused(run) {
-  return !run.ended && run.waiting_seconds >= PAUSE_SECONDS;
+  return !run.ended && run.is_paused;
 }
 
 /** @param {HTMLElement} chart */
@@ -91,7 +89,7 @@ function describeState(run) {
   }
   const longest = `The longest pause was ${duration(run.longest_wait_seconds)}.`;
   if (run.ended) return `Ended. ${longest}`;
-  if (run.longest_wait_seconds >= PAUSE_SECONDS) return `Writing again. ${longest}`;
+  if (run.pauses > 0) return `Writing again. ${longest}`;
   return 'Writing. Now kill the store that takes the writes.';
 }
 

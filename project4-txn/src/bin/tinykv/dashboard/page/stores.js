@@ -11,7 +11,7 @@ export function stores(box, view, rates, control) {
   keyed(box, view.stores, (store) => store.id, (store) => make(store, control), (card, store) => {
     const state = condition(store);
     paint(card, store.id);
-    card.classList.toggle('away', state !== 'alive');
+    card.classList.toggle('away', !works(store));
     text(card.querySelector('.name'), `store ${store.id}`);
     text(card.querySelector('code'), store.address);
     text(card.querySelector('.state'), state === 'alive' && store.short_of_space ? 'disk almost full' : state);
@@ -48,10 +48,12 @@ function isUp(store) {
   return store.runs !== false && store.health === 'Alive';
 }
 
-// The scheduler keeps a region's last leader until another one reports. But a store that is down leads nothing.
+// The scheduler keeps a region's last leader until another one reports. But a store that is down leads nothing,
+// and its copies are out of reach.
 export function forgetDeadLeaders(view) {
   for (const store of view.stores.filter((one) => !isUp(one))) {
     store.leaders = 0;
+    for (const peer of view.regions.flatMap((region) => region.peers)) peer.isStoreDown ||= peer.store === store.id;
     for (const region of view.regions.filter((one) => one.leader === store.id)) {
       region.deadLeader = store.id;
       region.leader = 0;
@@ -70,10 +72,14 @@ export function lackOfMajority(view) {
   return '';
 }
 
+export function works(store) {
+  return isUp(store) && !store.stuck;
+}
+
 export function condition(store) {
   if (store.runs === false) return store.why || 'stopped';
-  if (store.state !== 'Up') return store.state.toLowerCase();
   if (store.stuck && store.health === 'Alive') return 'disk stuck';
+  if (store.state === 'Offline' && store.health === 'Alive') return 'being removed';
   return { Alive: 'alive', Disconnected: 'silent', Down: 'lost' }[store.health] || store.health;
 }
 

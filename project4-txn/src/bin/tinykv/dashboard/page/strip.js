@@ -49,13 +49,14 @@ function flash(child) {
 }
 
 function drawPeer(dot, peer, region) {
-  dot.className = `dot ${peer.role} ${peer.state} ${peer.store === region.leader ? 'leads' : ''}`;
+  dot.className = `dot ${peer.role} ${peer.isStoreDown ? 'down' : peer.state} ${peer.store === region.leader ? 'leads' : ''}`;
   paint(dot, peer.store);
   text(dot, String(peer.store));
   dot.title = `peer ${peer.id} on store ${peer.store}: ${about(peer, region)}`;
 }
 
 function about(peer, region) {
+  if (peer.isStoreDown) return 'its store is down';
   const words = [peer.store === region.leader ? 'leads' : peer.role];
   if (peer.state === 'down') words.push('not reachable');
   // The scheduler also counts a copy as pending if a new leader has not heard from it.
@@ -104,5 +105,9 @@ function leaderButtons(box, region, control) {
 function splitField(control) {
   const at = el('input', { 'aria-label': 'split at this key', placeholder: 'any key' });
   const words = () => `split ${at.value.startsWith('-') ? '-- ' : ''}${quote(at.value || 'KEY')}`;
-  return el('span', { class: 'buttons' }, at, control.button('split its region', () => `split?key=${encodeURIComponent(at.value)}`, words));
+  const split = control.button('split its region', () => `split?key=${encodeURIComponent(at.value)}`, words);
+  at.addEventListener('keydown', ({ key: pressed, isComposing }) => {
+    if (pressed === 'Enter' && !isComposing) split.click();
+  });
+  return el('span', { class: 'buttons' }, at, split);
 }

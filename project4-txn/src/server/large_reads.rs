@@ -8,8 +8,9 @@
 //! snapshot. Portions at that timestamp share a reader, which has every acknowledged write.
 
 use std::mem;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use proto::kvrpcpb::{BatchGetRequest, BatchGetResponse, Context, ScanRequest, ScanResponse};
 use standalone::engine::{CfName, Direction};
 use standalone::keys::KeyRange;
@@ -87,7 +88,7 @@ impl<R> Default for Portions<R> {
 impl<R> Portions<R> {
     /// Returns the handlers for the next call.
     fn next<S: Storage<Reader = R>>(&self, txn: &TxnApi<S>) -> TxnApi<Portion<S>> {
-        let (opened, earlier) = (self.reader.clone(), lock(&self.reader).clone());
+        let (opened, earlier) = (self.reader.clone(), self.reader.lock().clone());
         txn.over(|storage| {
             Arc::new(Portion { storage, earlier_reader: earlier, opened_reader: opened })
         })
@@ -114,7 +115,7 @@ impl<S: Storage> Storage for Portion<S> {
             return Ok(SharedReader { reader, is_after_first_portion: true });
         }
         let reader = Arc::new(Mutex::new(self.storage.reader(context).await?));
-        *lock(&self.opened_reader) = Some(reader.clone());
+        *self.opened_reader.lock() = Some(reader.clone());
         Ok(SharedReader { reader, is_after_first_portion: false })
     }
 }
@@ -127,13 +128,9 @@ struct SharedReader<R> {
     is_after_first_portion: bool,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl<R: StorageReader> StorageReader for SharedReader<R> {
     fn get_cf(&self, cf: CfName, key: &[u8]) -> standalone::Result<Option<Vec<u8>>> {
-        lock(&self.reader).get_cf(cf, key)
+        self.reader.lock().get_cf(cf, key)
     }
 
     fn iter_cf(
@@ -142,18 +139,18 @@ impl<R: StorageReader> StorageReader for SharedReader<R> {
         range: KeyRange,
         direction: Direction,
     ) -> standalone::Result<DynCursor> {
-        lock(&self.reader).iter_cf(cf, range, direction)
+        self.reader.lock().iter_cf(cf, range, direction)
     }
 
     fn check_start(&self, range: &KeyRange, direction: Direction) -> standalone::Result<()> {
         if self.is_after_first_portion {
             Ok(())
         } else {
-            lock(&self.reader).check_start(range, direction)
+            self.reader.lock().check_start(range, direction)
         }
     }
 
     fn term(&self) -> u64 {
-        lock(&self.reader).term()
+        self.reader.lock().term()
     }
 }

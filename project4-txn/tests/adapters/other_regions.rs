@@ -5,7 +5,7 @@ use proto::kvrpcpb::{
     CheckTxnStatusRequest, CheckTxnStatusResponse, Context, ResolveLockRequest,
 };
 use txn::TxnApi;
-use txn::api::{Asking, Elsewhere};
+use txn::api::{OtherRegions, RemoteCall};
 
 use super::tricky::Tricky;
 
@@ -15,12 +15,12 @@ pub struct RegionPerKey {
     pub context: Context,
 }
 
-impl Elsewhere for RegionPerKey {
+impl OtherRegions for RegionPerKey {
     fn check_secondary_locks(
         &self,
         start_version: u64,
         keys: Vec<Vec<u8>>,
-    ) -> Asking<Vec<CheckSecondaryLocksResponse>> {
+    ) -> RemoteCall<Vec<CheckSecondaryLocksResponse>> {
         let (api, context) = (self.api.clone(), self.context.clone());
         Box::pin(async move {
             let mut answers = Vec::new();
@@ -33,19 +33,22 @@ impl Elsewhere for RegionPerKey {
         })
     }
 
-    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> Asking<()> {
+    fn roll_back(&self, start_version: u64, key: Vec<u8>) -> RemoteCall<()> {
         let (api, context) = (self.api.clone(), Some(self.context.clone()));
         let request = BatchRollbackRequest { context, start_version, keys: vec![key.into()] };
         Box::pin(async move { api.kv_batch_rollback(request).await.map(drop) })
     }
 
-    fn check_txn_status(&self, request: CheckTxnStatusRequest) -> Asking<CheckTxnStatusResponse> {
+    fn check_txn_status(
+        &self,
+        request: CheckTxnStatusRequest,
+    ) -> RemoteCall<CheckTxnStatusResponse> {
         let (api, context) = (self.api.clone(), Some(self.context.clone()));
         let request = CheckTxnStatusRequest { context, ..request };
         Box::pin(async move { api.kv_check_txn_status(request).await })
     }
 
-    fn resolve_locks(&self, request: ResolveLockRequest) -> Asking<()> {
+    fn resolve_locks(&self, request: ResolveLockRequest) -> RemoteCall<()> {
         let (api, context) = (self.api.clone(), Some(self.context.clone()));
         let request = ResolveLockRequest { context, ..request };
         Box::pin(async move { api.kv_resolve_lock(request).await.map(drop) })

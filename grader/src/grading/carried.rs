@@ -14,6 +14,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fs;
+use std::path::Path;
 
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
@@ -76,12 +77,12 @@ impl Carried {
     }
 }
 
-/// Writes the record if an upgrade has just changed the release. Does nothing otherwise.
+/// Writes the record if an upgrade has just changed the release. Does nothing otherwise. `replaced`
+/// is the folder with the files that the upgrade has replaced.
 ///
 /// # Errors
 /// The workspace cannot be read, or the record cannot be written.
-pub fn record(workspace: &Workspace) -> Result<()> {
-    let replaced = super::apply::replaced(workspace);
+pub fn record(workspace: &Workspace, replaced: &Path) -> Result<()> {
     let Ok(text) = fs::read_to_string(replaced.join(BASE)) else { return Ok(()) };
     let Ok(before) = serde_json::from_str::<Base>(&text) else { return Ok(()) };
     let course = workspace.course()?;

@@ -1,4 +1,4 @@
-//! A tombstone as the witness of its own removal, so that the others keep a majority (R19).
+//! A tombstone tells candidates that its removal is committed, so that they keep a majority (R19).
 //!
 //! A member counts a removed voter until it learns that the removal is committed. But that voter may
 //! be the only one that has heard of the commit:
