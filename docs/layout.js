@@ -53,7 +53,7 @@ function unfoldTarget() {
 // Nobody can unfold a box on paper, so the answers are open while the page is printed. A transcript
 // only repeats its figure, and stays folded.
 function unfoldForPrinting() {
-    const transcript = ':is(.still, p:has(> img[src*="stills/"])) + details';
+    const transcript = ':is(.still, p:has(img[src*="stills/"])) + details';
     const boxes = document.querySelectorAll(`main details:not([open], ${transcript})`);
     for (const box of boxes) box.open = true;
     const fold = () => boxes.forEach((box) => (box.open = false));

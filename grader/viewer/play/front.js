@@ -80,7 +80,7 @@ function passToTwin(anchor) {
 function showStars() {
   let won = 0;
   for (const link of document.querySelectorAll(".shelves a")) {
-    const stars = bestStars(link.getAttribute("href")?.split(/[#=]/).at(-1) ?? "");
+    const stars = bestStars(link.getAttribute("href")?.split("&")[0].split(/[#=]/).at(-1) ?? "");
     link.querySelector(".stars")?.remove();
     link.prepend(drawStars(stars));
     won += stars;
@@ -88,7 +88,16 @@ function showStars() {
   document.getElementById("won")?.replaceChildren(String(won));
 }
 
+/** The games are only in English, so they must know where the reader has come from. */
+function passLanguageToPuzzles() {
+  if (document.documentElement.lang !== "zh-CN") return;
+  for (const link of document.querySelectorAll('a[href*="live.html#"]')) {
+    link.setAttribute("href", `${link.getAttribute("href")}&lang=zh`);
+  }
+}
+
 followBookTheme();
+passLanguageToPuzzles();
 followAddress();
 showStars();
 addEventListener("hashchange", followAddress);

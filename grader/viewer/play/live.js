@@ -10,8 +10,7 @@
 //   #practice=STAGES   questions about these stages, which commas separate
 //
 // The page stands alone, or in a frame that chapter.js has put into a chapter. Each new address
-// gets a new player. The only further state is the reader's moves in a puzzle, which its entry in the
-// browser's history keeps.
+// gets a new player. The only further state is the reader's moves, which survive a reload.
 
 import { make, titled } from "./dom.js";
 import { Goal, bestStars, drawStars, titleOf } from "./goal.js";
@@ -59,21 +58,34 @@ function hashOf(parts) {
 function openAddress() {
   const address = new URLSearchParams(location.hash.slice(1));
   drawContents();
-  document.querySelector("h1 a")?.setAttribute("href", frontPageOf(address));
+  document.querySelector("h1 a")?.setAttribute("href", pageInLanguage("index.html"));
+  document.querySelector("header > a")?.setAttribute("href", pageInLanguage("overview.html"));
   const stages = address.get("practice");
   if (stages !== null) openPractice(stages.split(",").filter(Boolean));
   else if (address.has("tour")) openTour(address);
   else openGame(address);
 }
 
-/** @param {URLSearchParams} address */
-function isFromChinese(address) {
-  return address.get("lang") === "zh";
+function isFromChinese() {
+  return new URLSearchParams(location.hash.slice(1)).get("lang") === "zh";
 }
 
-/** @param {URLSearchParams} address */
-function frontPageOf(address) {
-  return isFromChinese(address) ? "zh/index.html" : "index.html";
+/** @param {string} page A page that has a Chinese twin. */
+function pageInLanguage(page) {
+  return isFromChinese() ? `zh/${page}` : page;
+}
+
+/**
+ * Returns the address of another game, which remembers where the reader has come from.
+ * @param {Record<string, string>} parts
+ */
+function linkTo(parts) {
+  return hashOf(isFromChinese() ? { ...parts, lang: "zh" } : parts);
+}
+
+/** @param {string} name Only the front page has the Chinese tours. */
+function linkToTour(name) {
+  return (isFromChinese() ? pageInLanguage("index.html") : "") + hashOf({ tour: name });
 }
 
 /** @param {URLSearchParams} address */
@@ -96,13 +108,13 @@ function openGame(address) {
   const example = findExample(address.get("example") ?? address.get("still"));
   const script = address.get("script") ?? example?.script ?? puzzle?.opening ?? "";
 
-  const player = createPlayer(script, puzzle, address);
+  const player = createPlayer(script, puzzle);
   player.name = puzzle?.name ?? example?.name ?? player.name;
   setTitle(titleOf(player.name));
   // A shared solution must not give away its end before the reader has seen the goal.
   const isSharedSolution = puzzle !== undefined && address.has("script");
   if (address.has("rewind") || isSharedSolution) player.beginsAt = 0;
-  if (puzzle && !isSharedSolution) keepMoves(player);
+  else if (!example) keepMoves(player);
   if (example && address.has("still")) {
     player.beginsAt = data.stills[example.name]?.at ?? Infinity;
     player.replayed = scriptUpTo(data.outlines[example.name].turns);
@@ -126,16 +138,32 @@ function openGame(address) {
  * @param {Player} player
  */
 function keepMoves(player) {
-  const kept = history.state?.script;
+  const kept = keptScript();
   if (typeof kept === "string") player.enqueue(() => player.load(kept));
   player.onDraw = () => {
-    try {
-      // A late answer of an earlier game must not go into the entry of the next one.
-      if (player.root.isConnected) history.replaceState({ script: player.script() }, "");
-    } catch {
-      // Safari refuses more than a hundred changes in 30 seconds.
-    }
+    // A late answer of an earlier game must not go into the entry of the next one.
+    if (player.root.isConnected) keepScript(player.script());
   };
+}
+
+/** A chapter makes a new frame after a reload. So a frame uses the tab's storage, not its history. */
+function keptScript() {
+  try {
+    return parent === window ? history.state?.script : sessionStorage.getItem(location.hash);
+  } catch {
+    // The browser refuses access to its storage.
+    return null;
+  }
+}
+
+/** @param {string} script */
+function keepScript(script) {
+  try {
+    if (parent === window) history.replaceState({ script }, "");
+    else sessionStorage.setItem(location.hash, script);
+  } catch {
+    // Safari refuses more than a hundred changes of the history in 30 seconds.
+  }
 }
 
 /** @param {string | null} name */
@@ -163,17 +191,15 @@ function createEngine(puzzle) {
 /**
  * @param {string} script
  * @param {Puzzle | undefined} puzzle
- * @param {URLSearchParams} address
  */
-function createPlayer(script, puzzle, address) {
+function createPlayer(script, puzzle) {
   const engine = createEngine(puzzle);
   if (!puzzle) return new Player(engine, script);
 
-  const language = isFromChinese(address) ? "&lang=zh" : "";
   const links = {
     chapter: `break-it.html#${puzzle.name}`,
-    next: hashOf({ puzzle: puzzleAfter(puzzle).name }) + language,
-    tour: linkToTourAfter(puzzle, address),
+    next: linkTo({ puzzle: puzzleAfter(puzzle).name }),
+    tour: linkToTourAfter(puzzle),
   };
   const goal = new Goal(puzzle, engine, links);
   goal.onReward = drawContents;
@@ -182,15 +208,13 @@ function createPlayer(script, puzzle, address) {
 
 /**
  * Returns the address of the next tour, if another one has led to this puzzle. A chapter's frame is
- * no place for a tour, and only the front page has the Chinese ones.
+ * no place for a tour.
  * @param {Puzzle} puzzle
- * @param {URLSearchParams} address
  */
-function linkToTourAfter(puzzle, address) {
+function linkToTourAfter(puzzle) {
   const at = data.tours.findIndex((tour) => tour.puzzle === puzzle.name);
   const next = at >= 0 && parent === window ? data.tours.at(at + 1) : undefined;
-  const page = isFromChinese(address) ? frontPageOf(address) : "";
-  return next && page + hashOf({ tour: next.name });
+  return next && linkToTour(next.name);
 }
 
 /**
@@ -245,17 +269,17 @@ function showLink(player, puzzle) {
 /** Draws the links below the game, with the stars that the reader has won so far. */
 function drawContents() {
   const puzzles = data.puzzles.map(({ name }) => {
-    const href = hashOf({ puzzle: name });
+    const href = linkTo({ puzzle: name });
     return make("a", { href }, drawStars(bestStars(name)), ` ${titleOf(name)}`);
   });
   const starts = [
-    ...data.tours.map(({ name, title }) => make("a", { href: hashOf({ tour: name }) }, title)),
-    make("a", { href: "#script=" }, "An empty board"),
-    make("a", { href: "#script=stores+3" }, "A cluster"),
-    make("a", { href: "#practice=" }, "Questions for practice"),
+    ...data.tours.map(({ name, title }) => make("a", { href: linkToTour(name) }, title)),
+    make("a", { href: linkTo({ script: "" }) }, "An empty board"),
+    make("a", { href: linkTo({ script: "stores 3" }) }, "A cluster"),
+    make("a", { href: linkTo({ practice: "" }) }, "Questions for practice"),
   ];
   const examples = Object.keys(data.examples).map((name) => {
-    const href = `${hashOf({ example: name })}&rewind`;
+    const href = `${linkTo({ example: name })}&rewind`;
     return make("a", { href }, titleOf(name));
   });
   const lists = [titled("Puzzles: ", ...puzzles), titled("Examples: ", ...starts, ...examples)];

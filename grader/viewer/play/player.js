@@ -169,7 +169,7 @@ export class Player {
     editor.oninput = () => this.followInput(() => this.load(editor.value, true));
     moveForm.onsubmit = (event) => {
       event.preventDefault();
-      this.move(typedMove.value);
+      if (typedMove.value.trim() !== "") this.move(typedMove.value);
     };
   }
 

@@ -69,6 +69,8 @@ export class TourView {
     this.root.append(this.view.root, this.guide, row);
     this.back.onclick = () => this.goTo(this.at - 1);
     this.next.onclick = () => this.goTo(this.at + 1);
+    // The exits take the place of Next, so the second click of a double click would leave.
+    this.exits.onclick = (click) => click.detail <= 1;
     const number = Number.parseInt(address.get("step") ?? "") || 1;
     this.at = clamp(number - 1, 0, this.steps.length - 1);
   }

@@ -64,6 +64,68 @@ fn a_typed_solution_earns_its_star_and_survives_a_reload() {
 
 #[test]
 #[ignore = "needs the built book"]
+fn moves_in_a_chapter_and_after_a_tour_survive_a_reload() {
+    let mut page = Page::of_book();
+    let in_frame = |page: &mut Page, expression: &str| {
+        let is_busy = "document.querySelector('[aria-busy=false]') === null";
+        while page.eval_in_frame("#puzzle=two-votes", is_busy) != false {}
+        page.eval_in_frame("#puzzle=two-votes", expression)
+    };
+    let open_frame = |page: &mut Page| {
+        page.click(".live button");
+        page.0.until("document.querySelector('.live .ready') !== null");
+    };
+    page.visit("break-it.html#two-votes");
+    open_frame(&mut page);
+    in_frame(&mut page, &typing("timeout n1"));
+    let script = "document.querySelector('textarea').value";
+    assert_eq!(in_frame(&mut page, script), "timeout n1\n");
+    page.leave_by("location.reload()");
+    open_frame(&mut page);
+    assert_eq!(in_frame(&mut page, script), "timeout n1\n");
+
+    page.visit("index.html#tour=raft&step=99");
+    page.leave_by_link(".exits .free");
+    page.0.eval(&typing("timeout n2"));
+    page.wait();
+    page.leave_by("location.reload()");
+    assert!(page.script().ends_with("timeout n2\n"), "{}", page.script());
+}
+
+/// Returns an expression that types a move into its field, and presses Enter.
+fn typing(line: &str) -> String {
+    format!(
+        "{{ const field = document.querySelector('.side input');
+            field.value = {line:?};
+            field.form.requestSubmit() }}"
+    )
+}
+
+#[test]
+#[ignore = "needs the built book"]
+fn an_empty_move_keeps_the_rest_of_a_script() {
+    let mut page = Page::of_book();
+    page.visit("live.html#example=figure-7&rewind");
+    let moves = "document.querySelector('[type=range]').max";
+    let before = page.0.eval(moves);
+    page.0.eval(&typing(" "));
+    page.wait();
+    assert!(before != "0" && page.0.eval(moves) == before);
+}
+
+#[test]
+#[ignore = "needs the built book"]
+fn a_double_click_does_not_skip_the_last_step_of_a_tour() {
+    let mut page = Page::of_book();
+    page.visit("index.html#tour=raft&step=99");
+    let last = page.text(".guide");
+    page.click(".back");
+    page.double_click(".next");
+    assert_eq!(page.text(".guide"), last);
+}
+
+#[test]
+#[ignore = "needs the built book"]
 fn a_double_click_and_a_blank_answer_cost_no_point() {
     let mut page = Page::of_book();
     page.visit("live.html#practice=2aa");
@@ -164,6 +226,10 @@ fn a_puzzle_leads_back_to_the_tours_of_its_language() {
         page.0.eval("[document.documentElement.lang, location.hash]"),
         json!(["zh-CN", "#tour=regions"])
     );
+
+    page.leave_by_link(".shelves a");
+    let links = "['header > a', 'nav a'].map((it) => document.querySelector(it).getAttribute('href'))";
+    assert_eq!(page.0.eval(links), json!(["zh/overview.html", "#puzzle=two-votes&lang=zh"]));
 }
 
 #[test]
