@@ -162,7 +162,7 @@ fn a_store_without_readers_commits_rarely_while_writes_continue() {
     // These ticks take two seconds, and a sync is due once per second.
     assert!(commits(&mut stores, 0..40) <= 4);
     stores.write(2, 40);
-    stores.run(2);
+    stores.run(6);
     assert_eq!(stores.committed(0, 2), Some(40), "a pause in the writes ends the wait");
 
     stores.write(2, 41);

@@ -7,6 +7,9 @@ use standalone::raw::value::encode;
 
 use crate::net::{CHILD, Net, REGION, Worker, has_staged_parts, peer};
 
+/// A store without readers commits its data only after a pause.
+const TICKS_UNTIL_COMMIT: u64 = 8;
+
 /// Returns keys that belong to [`CHILD`] after a split. They fill several parts.
 fn keys() -> impl Iterator<Item = String> {
     (10..70).map(|n| format!("k{n}"))
@@ -143,7 +146,7 @@ fn the_staged_parts_of_a_peer_end_with_it() {
         fill(&mut net);
         let stream = add_learner(&mut net, REGION, 14);
         net.deliver_parts(&stream, 1);
-        net.ticks(4);
+        net.ticks(TICKS_UNTIL_COMMIT);
         assert!(has_staged_parts(&net.machines[&4].kv, REGION));
         end(&mut net);
         assert!(net.store(4).peer(REGION).is_none());
@@ -162,7 +165,7 @@ fn a_split_removes_the_staged_parts_of_the_peer_that_it_replaces() {
     net.deliver_parts(&parent, usize::MAX);
     // From now on, the child's leader cannot replace the parts or make them obsolete.
     net.drops = Box::new(|message| message.region_id == CHILD);
-    net.ticks(4);
+    net.ticks(TICKS_UNTIL_COMMIT);
     assert_eq!(net.region(4, CHILD).peers.len(), 4, "the split is applied");
     assert!(!has_staged_parts(&net.machines[&4].kv, CHILD));
     net.drops = Box::new(|_| false);

@@ -232,6 +232,8 @@ fn a_damaged_long_value_is_an_error_and_measuring_does_not_read_it() {
     let engine = Engine::open(dir.path(), FILE, &Options { cache_bytes: 0, ..Options::default() });
     let (engine, path) = (engine.unwrap(), dir.path().join(FILE));
     engine.separate_long_values(MIN_LONG_VALUE_BYTES).unwrap();
+    // Opening a table reads its root, so that must not be the damaged leaf.
+    put_all(&engine, 1..50, &[6; 1_000]);
     put_all(&engine, 0..1, &[7; 1_000]);
     let mut bytes = fs::read(&path).unwrap();
     let at = bytes.windows(100).position(|window| window == [7; 100]).unwrap();
