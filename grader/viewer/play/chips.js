@@ -1,12 +1,12 @@
 // Draws the messages that are in flight between the nodes of a Raft group.
 //
 // Each message is a *pill* in the colour of its term. All pills from one node to another share a
-// button, the *chip*, which rests on their link, nearer to the sender. The more messages there are,
+// button, the *chip*, which rests on their link, nearer to the sender. The less room there is,
 // the less each pill says: first its words, then only a sign. The chip's menu always has them all.
 
 import { termColour, withColour } from "./colours.js";
 import { make, span } from "./dom.js";
-import { along, angleBetween, boxAt } from "./plane.js";
+import { along, angleBetween, boxAt, distanceBetween, overlaps, spread } from "./plane.js";
 /** @import { BoardView } from "./board.js" */
 /** @import { Box } from "./plane.js" */
 /** @import { Ring } from "./ring.js" */
@@ -26,6 +26,9 @@ const CHIPS_SHARE = 0.19;
 
 /** The part of its link that a resting message has behind it. */
 const RESTING_PART = 0.42;
+
+/** The farthest that a chip may give way, in diameters of a node. Beyond it, another link begins. */
+const MAX_DRIFT = 0.5;
 
 /**
  * Returns false for a message that a tour has not introduced.
@@ -59,9 +62,26 @@ export function addChips(ring) {
     for (const { element } of chips) element.remove();
     chips = [...byLink].map(([key, flights]) => addChip(ring, key, flights, form));
     const area = chips.reduce((sum, { box }) => sum + box.width * box.height, 0);
-    if (area <= CHIPS_SHARE * ring.width * ring.height) break;
+    if (area <= CHIPS_SHARE * ring.width * ring.height && stayOnTheirLinks(ring, chips)) break;
   }
   return chips;
+}
+
+/**
+ * Returns true if all chips find a free place near their own links.
+ * @param {Ring} ring
+ * @param {Chip[]} chips
+ */
+function stayOnTheirLinks(ring, chips) {
+  // No links cross in a triangle, so a chip can go far there.
+  if (ring.places.length <= 3) return true;
+  const boxes = chips.map(({ box }) => ({ ...box }));
+  spread(boxes, ring.obstacles, ring);
+  return boxes.every((box, at) => {
+    const others = [...boxes.slice(0, at), ...ring.obstacles];
+    const isNear = distanceBetween(box, chips[at].box) <= MAX_DRIFT * ring.size;
+    return isNear && !others.some((other) => overlaps(box, other));
+  });
 }
 
 /**
@@ -85,7 +105,8 @@ function addChip(ring, key, flights, { hasWords, most }) {
 
   const element = ring.view.drawThing(key, hasWords ? "chip" : "chip signs", choices, ...pills);
   if (shown.length < flights.length) element.append(span("count", String(flights.length)));
-  ring.root.append(element);
+  // The Tab key reaches the messages before the links.
+  ring.root.insertBefore(element, ring.root.querySelector(".link"));
   const [{ from, to }] = flights;
   const rest = along(ring.place(from), ring.place(to), RESTING_PART);
   const box = boxAt(element, rest);

@@ -5,6 +5,9 @@ import { clamp } from "./dom.js";
 /** @typedef {{ x: number, y: number }} Point */
 /** @typedef {Point & { width: number, height: number }} Box */
 
+/** The pixels by which a box is larger than its element. */
+const BOX_MARGIN = 3;
+
 /** The number of times that each box gives way to the others. */
 const SPREAD_ROUNDS = 80;
 
@@ -73,7 +76,12 @@ export function putBetween(element, from, to) {
  * @returns {Box}
  */
 export function boxAt(element, { x, y }) {
-  return { x, y, width: element.offsetWidth + 3, height: element.offsetHeight + 3 };
+  return {
+    x,
+    y,
+    width: element.offsetWidth + BOX_MARGIN,
+    height: element.offsetHeight + BOX_MARGIN,
+  };
 }
 
 /**
@@ -96,6 +104,28 @@ export function spread(boxes, fixed, room) {
 }
 
 /**
+ * Returns true if two boxes cover more of each other than their margins.
+ * @param {Box} box
+ * @param {Box} other
+ */
+export function overlaps(box, other) {
+  const { x, y } = overlapOf(box, other);
+  return x > BOX_MARGIN && y > BOX_MARGIN;
+}
+
+/**
+ * Returns how far two boxes reach into each other, in each direction.
+ * @param {Box} box
+ * @param {Box} other
+ */
+function overlapOf(box, other) {
+  return {
+    x: (box.width + other.width) / 2 - Math.abs(box.x - other.x),
+    y: (box.height + other.height) / 2 - Math.abs(box.y - other.y),
+  };
+}
+
+/**
  * Moves a box away from one that it overlaps, in the direction that needs the shorter way.
  * @param {Box} box
  * @param {Box} other
@@ -104,8 +134,7 @@ export function spread(boxes, fixed, room) {
 function giveWay(box, other, isSideways) {
   const right = box.x - other.x;
   const down = box.y - other.y;
-  const overlapX = (box.width + other.width) / 2 - Math.abs(right);
-  const overlapY = (box.height + other.height) / 2 - Math.abs(down);
+  const { x: overlapX, y: overlapY } = overlapOf(box, other);
   if (overlapX <= 0 || overlapY <= 0) return;
   if (isSideways || overlapX < overlapY) box.x += (Math.sign(right) || 1) * SPREAD_STEP * overlapX;
   else box.y += (Math.sign(down) || 1) * SPREAD_STEP * overlapY;

@@ -61,9 +61,9 @@ export function fillRaft(view, { main, side, general }, picture, earlier) {
     drawn.addEventListener("click", () => markProgress(grid, node));
     if (node.id === picture.tracker && !view.isPlain) markProgress(grid, node);
   }
-  const chips = addChips(ring);
   for (const link of picture.links) ring.addLink(link);
   const callers = addCallers(ring);
+  const chips = addChips(ring);
 
   const floating = [...chips, ...callers];
   const boxes = floating.map(({ box }) => box);
