@@ -103,6 +103,31 @@ fn typing(line: &str) -> String {
 
 #[test]
 #[ignore = "needs the built book"]
+fn a_message_lies_on_its_own_link() {
+    // How far across the chip lies, as a part of the way from n1 to n2.
+    let part = "{
+        const middle = (key) => {
+            const box = document.querySelector(`[data-key='${key}']`).getBoundingClientRect();
+            return box.x + box.width / 2;
+        };
+        const [from, chip, to] = ['node 1', 'messages 1 2', 'node 2'].map(middle);
+        (chip - from) / (to - from)
+    }";
+    for screen in SCREENS {
+        let mut page = Page::of_book();
+        page.0.resize(screen.0, screen.1);
+        page.visit("live.html#puzzle=two-changes");
+        for line in ["timeout n1", "run", "cut n3", "add voter n4", "add voter n5"] {
+            page.0.eval(&typing(line));
+            page.wait();
+        }
+        let part = page.0.eval(part).as_f64().unwrap();
+        assert!((0.2..0.8).contains(&part), "{screen:?}: {part}");
+    }
+}
+
+#[test]
+#[ignore = "needs the built book"]
 fn an_empty_move_keeps_the_rest_of_a_script() {
     let mut page = Page::of_book();
     page.visit("live.html#example=figure-7&rewind");
@@ -228,7 +253,8 @@ fn a_puzzle_leads_back_to_the_tours_of_its_language() {
     );
 
     page.leave_by_link(".shelves a");
-    let links = "['header > a', 'nav a'].map((it) => document.querySelector(it).getAttribute('href'))";
+    let links =
+        "['header > a', 'nav a'].map((it) => document.querySelector(it).getAttribute('href'))";
     assert_eq!(page.0.eval(links), json!(["zh/overview.html", "#puzzle=two-votes&lang=zh"]));
 }
 

@@ -272,7 +272,7 @@ impl Txn {
     }
 
     /// Commits. Returns `None` if the transaction has written nothing and needs no commit. The
-    /// remaining work continues in the background: see [`Client::settled`].
+    /// remaining work continues in the background: see [`Client::finish_background_work`].
     ///
     /// # Errors
     /// After [`Failed::Unknown`], the transaction may be committed. After all other errors, it is
