@@ -39,7 +39,9 @@ struct Other {
 
 /// Breaks the cycles whose youngest transaction waits on the store `me`, until it stops.
 pub(super) async fn detect(waits: LockWaits, pd: Pd, me: u64, stop: CancellationToken) {
-    let (mut beats, mut stores, mut mark) = (Beats::new(stop, SEARCH_INTERVAL), Stores::new(), 0);
+    let mut beats = Beats::new(stop, SEARCH_INTERVAL);
+    let mut stores = Stores::new();
+    let mut mark = 0;
     while beats.wait().await {
         let is_slow = waits.waits_since(mark);
         mark = waits.mark();

@@ -88,7 +88,9 @@ async fn open_and_serve(config: &Config) -> Result<Standalone> {
     learn_safe_point(&ledger, &concurrency).await?;
     concurrency.set_oracle(parts.pd.clone());
 
-    let (tracker, latches, stop) = (Tracker::default(), Latches::new(), parts.stop.clone());
+    let tracker = Tracker::default();
+    let latches = Latches::new();
+    let stop = parts.stop.clone();
     let regions = tracker.track(parts.regions.clone());
     let raw = RawApi::new(regions.clone(), latches.clone(), Arc::new(SystemClock));
     let txn = TxnApi::new(regions, latches, concurrency.clone(), Arc::new(TokioTimer));

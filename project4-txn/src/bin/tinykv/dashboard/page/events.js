@@ -18,7 +18,8 @@ export function compare(before, after) {
     const was = known.get(store.id);
     known.delete(store.id);
     if (!was) say(`store ${store.id} has joined`);
-    else if (condition(was) !== condition(store)) say(`store ${store.id}: ${condition(was)}, now ${condition(store)}`, !works(store));
+    else if (condition(was) !== condition(store))
+      say(`store ${store.id}: ${condition(was)}, now ${condition(store)}`, !works(store));
   }
   for (const gone of known.values()) say(`store ${gone.id} was removed from the cluster`);
   for (const [a, b] of after.links) if (!has(before.links, a, b)) say(`the link between stores ${a} and ${b} is cut`, true);

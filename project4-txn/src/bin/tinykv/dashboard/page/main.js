@@ -74,8 +74,12 @@ function take(view) {
   where(view.from === 'playground' ? `a playground, cluster ${view.cluster}` : `reported by ${view.from}${view.cluster ? `, cluster ${view.cluster}` : ''}`, false);
   const alive = view.stores.filter(works).length;
   const served = view.regions.filter((region) => region.leader !== 0).length;
-  totals({ 'regions served': `${number(served)} of ${number(view.regions.length)}`, 'stores alive': `${alive} of ${view.stores.length}`,
-    'read calls/s': number(reads.rate), 'write calls/s': number(writes.rate) });
+  totals({
+    'regions served': `${number(served)} of ${number(view.regions.length)}`,
+    'stores alive': `${alive} of ${view.stores.length}`,
+    'read calls/s': number(reads.rate),
+    'write calls/s': number(writes.rate),
+  });
 }
 
 function note(view, said) {
