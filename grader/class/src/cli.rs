@@ -20,7 +20,6 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
 use clap::Parser as _;
-use grader::grading::limits::Limits;
 use grader::model::plural::count;
 use grader::model::workspace::Workspace;
 use grader::model::{private_tests, tree};
@@ -54,9 +53,7 @@ fn dispatch(cli: Cli) -> Result<ExitCode> {
     match cli.command {
         Some(Command::Inside(inside)) => Ok(inside.exec()),
         Some(Command::Probe(probe)) => Ok(probe.run()),
-        Some(Command::Limited { memory_mib, cpu_seconds, parent, command }) => {
-            Ok(Limits { memory_mib, cpu_seconds }.exec(parent, &command))
-        }
+        Some(Command::Limited(limited)) => Ok(limited.exec()),
         Some(Command::Viva(viva)) => viva.run(cli.plain),
         Some(Command::RemovePrivateTests { copy }) => remove_private_tests(&copy),
         Some(Command::Merge { out, shards }) => merge(&out, &shards, &say),

@@ -1,10 +1,10 @@
 //! The flags and subcommands of `cargo grade class`.
 
-use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use clap::{Args, Parser, Subcommand};
+use grader::cli::Limited;
 use grader::model::workspace::Workspace;
 
 use super::viva;
@@ -171,16 +171,7 @@ pub(super) enum Command {
     #[command(name = crate::sandbox::selftest::COMMAND, hide = true)]
     Probe(SandboxProbe),
     #[command(name = grader::grading::limits::COMMAND, hide = true)]
-    Limited {
-        #[arg(long)]
-        memory_mib: u64,
-        #[arg(long)]
-        cpu_seconds: u64,
-        #[arg(long)]
-        parent: u32,
-        #[arg(last = true)]
-        command: Vec<OsString>,
-    },
+    Limited(Limited),
 }
 
 fn shard(text: &str) -> Result<(usize, usize), String> {
