@@ -23,7 +23,7 @@ jobs:
       - uses: actions/checkout@v7
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - uses: Swatinem/rust-cache@v2
-      - run: cargo install mdbook --version 0.5.2 --locked
+      - run: cargo install mdbook --version 0.5.4 --locked
       # Only the published book has the live page, so only it gets the link.
       - name: Link to the live page
         run: |

@@ -20,7 +20,7 @@ jobs:
           fetch-depth: 0 # `cargo install --git` cannot read a shallow clone
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: rustup target add wasm32-unknown-unknown
-      - run: cargo install mdbook --version 0.5.2 --locked
+      - run: cargo install mdbook --version 0.5.4 --locked
       - run: grader/release/make.py "$RUNNER_TEMP/release"
       - run: grader/release/check.py "$RUNNER_TEMP/release" --install
       - run: gh release create "$GITHUB_REF_NAME" --draft --notes-file CHANGELOG.md "$RUNNER_TEMP"/release/*

@@ -135,7 +135,7 @@ pub fn build(options: &Options) -> Result<bool> {
     view::write(&live, &preview::add(&player::page(&data), Edition::English))?;
     match mdbook {
         None => missing.push(
-            "The chapters were not built: mdBook is missing, or older than 0.5. Install it:\n  cargo install mdbook --version 0.5.2 --locked".into(),
+            "The chapters were not built: mdBook is missing, or older than 0.5. Install it:\n  cargo install mdbook --version 0.5.4 --locked".into(),
         ),
         Some(done) => {
             let done = done.context("mdbook cannot be started")?;
