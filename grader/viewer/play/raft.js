@@ -39,6 +39,9 @@ const RAFT_SLIM = 260;
 /** From this height on, the row of a log has room for two lines of words. */
 const TALL_ROW = 46;
 
+/** Below this height, the marks under the logs of five nodes would take the ring's room. */
+const FLAT_ROW = 25;
+
 /**
  * @param {BoardView} view
  * @param {Layout} layout
@@ -94,6 +97,7 @@ function fillRaftSide(view, side, picture) {
   const share = isAbreast ? 0.6 : 0.31;
   const row = (share * height) / picture.nodes.length;
   side.style.setProperty("--row", `${row}px`);
+  side.classList.toggle("flat", row < FLAT_ROW && picture.nodes.length >= 5);
 
   const listed = listedRequests(picture, width);
   const logs = make("div", { className: "ledger" });

@@ -9,7 +9,7 @@
 import { termColour, withColour } from "./colours.js";
 import { clamp, make, span } from "./dom.js";
 import { drawLogStrip } from "./logs.js";
-import { along, angleBetween, boxAt, distanceBetween, putAt, putBetween } from "./plane.js";
+import { along, boxAt, distanceBetween, putAt, putBetween } from "./plane.js";
 /** @import { BoardView } from "./board.js" */
 /** @import { Box, Point } from "./plane.js" */
 /** @import { Link, RaftNode, RaftPicture, Share } from "./types.js" */
@@ -162,10 +162,15 @@ export class Ring {
     if (!cut) return;
 
     drawn.classList.add("cut");
-    const scissors = drawn.appendChild(span("scissors", "✂ cut"));
-    // The link is turned, and its word must stay level.
-    scissors.style.rotate = `${-angleBetween(from, to)}rad`;
-    this.obstacles.push(boxAt(scissors, along(from, to, 0.5)));
+    // Links cross, so the word lies above them all. A tap on it selects its own link.
+    const scissors = this.root.appendChild(span("scissors", "✂ cut"));
+    const middle = along(from, to, 0.5);
+    scissors.onclick = (click) => {
+      click.stopPropagation();
+      drawn.click();
+    };
+    putAt(scissors, middle);
+    this.obstacles.push(boxAt(scissors, middle));
   }
 }
 

@@ -88,6 +88,28 @@ fn each_puzzle_is_won_by_clicks_along_its_hints() {
     }
 }
 
+#[test]
+#[ignore = "needs the built book"]
+fn a_small_screen_keeps_five_nodes_apart_and_their_cut_links_within_reach() {
+    let mut page = Page::of_book();
+    page.play_in("break-it.html#two-changes", SCREENS[1]);
+    let [first, _] = moves_by_star("two-changes");
+    first.iter().filter(|line| !line.starts_with("stage")).for_each(|line| page.make(line));
+
+    let [n1, n2, n3] = [1, 2, 3].map(|id| {
+        let node = format!("document.querySelector('[data-key=\"node {id}\"]')");
+        page.0.eval(&format!("{node}.getBoundingClientRect().top")).as_f64().unwrap()
+    });
+    assert!(n2 - n1 > 30.0 && n3 - n2 > 45.0, "the ring is flat: {n1}, {n2}, {n3}");
+
+    for at in 0..count(&mut page, ".scissors").as_u64().unwrap() {
+        page.click_on(&format!("document.querySelectorAll('.scissors')[{at}]"));
+        let link = format!("document.querySelectorAll('.link.cut')[{at}]");
+        assert_eq!(page.0.eval(&format!("{link}.ariaExpanded")), "true", "cut link {at}");
+        page.0.eval(&format!("{link}.click()"));
+    }
+}
+
 /// Opens a puzzle, and makes the moves of its hints up to this star.
 pub fn win(page: &mut Page, puzzle: &str, stars: usize) {
     page.visit(&format!("live.html#puzzle={puzzle}"));

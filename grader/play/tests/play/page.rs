@@ -39,7 +39,7 @@ impl Page {
     }
 
     #[track_caller]
-    fn click_on(&mut self, element: &str) {
+    pub fn click_on(&mut self, element: &str) {
         let mut mouse = self.point_at(element);
         for kind in ["mousePressed", "mouseReleased"] {
             mouse["type"] = json!(kind);
