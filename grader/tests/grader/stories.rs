@@ -159,7 +159,8 @@ fn a_trace_of_release_0_1_27_still_opens() {
 #[test]
 fn the_page_folds_the_setup_and_shows_the_key_of_the_facts() {
     let Some(mut browser) = browser(390, 800) else { return };
-    let shown = Shown { lines: lost_write(), ..Shown::default() };
+    let command = format!("cargo grade view stage1::{} --seed 1", "a_long_name_".repeat(8));
+    let shown = Shown { lines: lost_write(), command, ..Shown::default() };
     browser.open(&write_page("story", &page(&shown)));
     browser.until("window.page !== undefined && window.page.frames > 0");
     let texts = |selector: &str| {
