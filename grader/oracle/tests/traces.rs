@@ -160,3 +160,12 @@ fn resolve() {
     let lines = txn("all_locks_of_a_dead_transaction_are_rolled_back");
     check("resolve", "4c", &lines.excerpt("n1 a", &["n1 a", "n1 b", "n1 c", "client"], 9));
 }
+
+#[test]
+fn a_trace_of_small_cases_has_only_the_last_case() {
+    const MAX_LINES: usize = 150;
+    let tests = txn_suite::tests().into_iter().filter(|test| test.name.contains("::cases::"));
+    let lengths = tests.map(|test| (txn(&test.name).0.len(), test.name));
+    let long: Vec<_> = lengths.filter(|(lines, _)| *lines > MAX_LINES).collect();
+    assert!(long.is_empty(), "{long:?}");
+}

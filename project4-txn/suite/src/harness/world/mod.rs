@@ -115,6 +115,11 @@ impl<'w, 'a> Store<'w, 'a> {
         self.open(Vec::new())
     }
 
+    /// Drops the trace so far. A small case that needs no new store calls this at its start.
+    pub(crate) fn clear_trace(&mut self) {
+        self.recorder.begins();
+    }
+
     /// Replaces the store with one that holds these rows.
     pub(crate) fn reload(&mut self, rows: &[Row]) -> Outcome {
         self.anew()?;

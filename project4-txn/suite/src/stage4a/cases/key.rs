@@ -57,6 +57,7 @@ fn every_small_key_keeps_the_contracts(run: &mut World) -> Outcome {
     let mut store = Store::in_memory(run)?;
     let mut checks = Checks::new(&CHECKS);
     let count = try_all(&[Group::Triples(version)], &mut |(key, ts)| {
+        store.clear_trace();
         let call = Call { seen: store.keys(&key, ts)?, key, ts };
         checks.judge(&call, || {
             let (key, seen) = (show(&call.key), show(&call.seen.version));

@@ -156,6 +156,7 @@ fn every_small_change_keeps_the_contracts(run: &mut World) -> Outcome {
     let mut checks = Checks::new(&CHECKS);
     let groups = [Group::Triples(one_step), Group::Triples(several_steps)];
     let count = try_all(&groups, &mut |steps| {
+        store.clear_trace();
         let call = Call { changes: store.steps(START, steps.clone())?, steps };
         checks.judge(&call, || {
             let steps = call.steps.iter().map(show_step).collect::<Vec<_>>().join(", ");
