@@ -16,9 +16,14 @@ fn expect_ttl(kv: &mut Kv, key: &[u8], expected: Option<u64>) -> Outcome {
     if seen.not_found == expected.is_none() && seen.ttl == expected.unwrap_or_default() {
         return Ok(());
     }
+    let reason = match expected {
+        None => "it has expired or is missing, so the answer must be not_found".into(),
+        Some(0) => "it never expires, so the answer must be ttl=0".into(),
+        Some(ttl) => format!("it expires in {ttl} s, so the answer must be ttl={ttl}"),
+    };
     Err(Failure::broke(
         format!("the remaining ttl of {} is wrong", show(key)),
-        expected.map_or("it has expired: not_found".into(), |ttl| format!("{ttl} s (0: never)")),
+        reason,
         format!("RawGetKeyTTL answers ttl={} not_found={}", seen.ttl, seen.not_found),
     ))
 }
