@@ -171,6 +171,22 @@ impl Narrator {
     /// Enters a report, which replaces the regions that it overlaps.
     fn report(&mut self, story: &mut Story, beat: RegionHeartbeatRequest) {
         let Some(region) = &beat.region else { return };
+        // One test has 10,000 regions, and most of its reports repeat the last one.
+        let last = self.regions.get(&region.id);
+        if last == Some(&beat) {
+            return;
+        }
+        let has_range =
+            |old: &Region| old.start_key == region.start_key && old.end_key == region.end_key;
+        if !last.and_then(|last| last.region.as_ref()).is_some_and(has_range) {
+            self.remove_overlapped(story, region);
+        }
+        self.add_columns(story, region.peers.iter().map(|peer| peer.store_id));
+        self.draw(story, &beat);
+        self.regions.insert(region.id, beat);
+    }
+
+    fn remove_overlapped(&mut self, story: &mut Story, region: &Region) {
         let is_before = |a: &Region, b: &Region| !a.end_key.is_empty() && a.end_key <= b.start_key;
         self.regions.retain(|id, old| {
             let stays = old.region.as_ref().is_some_and(|old| {
@@ -181,9 +197,6 @@ impl Narrator {
             }
             stays
         });
-        self.add_columns(story, region.peers.iter().map(|peer| peer.store_id));
-        self.draw(story, &beat);
-        self.regions.insert(region.id, beat);
     }
 
     fn add_columns(&mut self, story: &mut Story, stores: impl IntoIterator<Item = u64>) {
@@ -207,6 +220,7 @@ impl Narrator {
                 ("version", &epoch.version.to_string()),
             ],
         );
+        let mut cells = Vec::new();
         for store in &self.stores {
             let peer = region.peers.iter().find(|peer| peer.store_id == *store);
             let cell = match peer.map(|peer| notation::marks(beat, peer)) {
@@ -214,8 +228,10 @@ impl Narrator {
                 Some(marks) if marks.is_empty() => "voter".into(),
                 Some(marks) => marks.join(", "),
             };
-            story.set(REGIONS, &row, &[(&format!("s{store}"), &cell)]);
+            cells.push((format!("s{store}"), cell));
         }
+        let cells: Vec<_> = cells.iter().map(|(column, text)| (&**column, &**text)).collect();
+        story.set(REGIONS, &row, &cells);
     }
 }
 
