@@ -236,7 +236,7 @@ starter.start() {
 
 # Checks that the starter is reproducible, builds without warnings, and passes no test.
 starter.handout() {
-    local build dir one two ours
+    local build dir one two ours stage checkpoints=(4b 4c 2x)
     build=$(cargo_folder build)
     # The walks put their starters into the same folder, and so reuse these builds.
     dir=$build/tmp/starter
@@ -245,6 +245,7 @@ starter.handout() {
     cargo grade handout "$one"
     cargo grade handout "$two"
     diff -r "$one" "$two"
+    for stage in "${checkpoints[@]}"; do cargo grade handout "$dir/$stage" --checkpoint "$stage"; done
     if grep -rnF '#[cfg(false)]' "$one"/project*; then fail 'the starter has code that the compiler skips'; fi
     # The starter has the same dependencies, so hard links save compiling them again. Its packages
     # have the same names as the reference's, so their build output must be removed.
@@ -261,12 +262,17 @@ starter.handout() {
     cargo check --all-targets 2>&1 | tee "$dir/build.log"
     if grep -q '^warning' "$dir/build.log"; then fail 'the starter builds with warnings'; fi
     cargo grade check --quick
-    # A given test that reaches no hole here reaches none in any checkpoint.
     cargo test --quiet --lib --bins ||
         fail 'a given test needs #[holes::skip_if_unwritten]'
     if cargo grade --no-fail-fast --json "$dir/starter.json"; then fail 'the starter passes its own grading'; fi
     [ -s "$dir/starter.json" ] || fail 'the starter was not graded'
     if grep -q '"verdict": *"pass"' "$dir/starter.json"; then fail 'the starter passes a test, which needs no hole'; fi
+    # In these, a given test can get past its first holes, and then meet one inside a server.
+    for stage in "${checkpoints[@]}"; do
+        rsync --recursive --checksum "$dir/$stage/" "$one"
+        cargo test --quiet --lib --bins ||
+            fail "in the checkpoint $stage, a given test must first require the stages of its server"
+    done
 }
 
 ladder.holes() { cargo grade check --ladder; }

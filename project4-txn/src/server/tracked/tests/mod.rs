@@ -23,7 +23,7 @@ use super::skip::MIN_RECORDS_PER_RUN;
 use super::*;
 use crate::mvcc::{MvccReader, key};
 use crate::server::gc::Sweeper;
-use crate::server::{TokioTimer, TxnService};
+use crate::server::{Part, TokioTimer, TxnService};
 use crate::{Concurrency, TxnApi, commands};
 
 const KEY: &[u8] = b"hot";
@@ -127,6 +127,8 @@ fn newest_commit(reader: &dyn StorageReader) -> u64 {
 impl TestStore {
     /// Creates a store with a commit at 5, and rollbacks at 10, 20 and so on.
     async fn with_rollbacks(count: u64) -> TestStore {
+        // In an unfinished stage, the service and the sweeper refuse their work without a panic.
+        Part::Recovery.require().unwrap();
         let (disk, tracker) = (Arc::new(Counting::default()), Tracker::default());
         let tracked = tracker.track(disk.clone());
         let raw = RawApi::new(tracked.clone(), Latches::new(), Arc::new(SystemClock));
