@@ -5,7 +5,7 @@
 //! 1. `tinykv bench` loads values of 1,000 bytes under random keys, as fast as it can.
 //! 2. The data is split into one region per megabyte, and the cluster rests.
 //! 3. A store is killed and started again.
-//! 4. All data is deleted, and the cluster rests.
+//! 4. All data is deleted, and the files shrink.
 //!
 //! All the time, a probe writes and reads keys among the loaded ones. Its longest operation,
 //! with all retries, is the *longest wait*. Memory and files are those of the largest store.
@@ -38,8 +38,11 @@ use common::cluster::{self, STORES};
 use common::{Cluster, numbers, run_if_measuring};
 use crowd::Crowd;
 
-/// The time for regions to fall asleep, and for files to shrink.
+/// The time for regions to fall asleep, and for their logs to be truncated.
 const REST: Duration = Duration::from_secs(25);
+
+/// A file without data shrinks unless it is already smaller than this.
+const SHRUNK_MB: u64 = 20;
 
 /// The time after which an operation that keeps failing ends the bench.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -132,14 +135,18 @@ fn probe_disk() {
     }
 }
 
+/// Returns the largest disk space that the file `name` takes in any store.
+fn file_mb(cluster: &Cluster, name: &str) -> u64 {
+    let path = |store| cluster.processes().disk(store).join("store").join(name);
+    let bytes = |store| path(store).metadata().map_or(0, |file| file.blocks() * 512);
+    (0..STORES).map(bytes).max().unwrap_or(0) / 1_000_000
+}
+
 /// Prints one row, and resets the longest wait and the slowest sync.
 fn report(cluster: &Cluster, step: &str, took: Duration, longest: &AtomicU64) {
-    let largest = |of: &dyn Fn(usize) -> u64| (0..STORES).map(of).max().unwrap_or(0) / 1_000_000;
-    let memory = largest(&|store| cluster.processes().store(store).resident().unwrap_or(0));
-    let [data, log] = ["kv.redb", "raft.redb"].map(|name| {
-        let path = |store| cluster.processes().disk(store).join("store").join(name);
-        largest(&|store| path(store).metadata().map_or(0, |file| file.blocks() * 512))
-    });
+    let resident = |store| cluster.processes().store(store).resident().unwrap_or(0);
+    let memory = (0..STORES).map(resident).max().unwrap_or(0) / 1_000_000;
+    let [data, log] = ["kv.redb", "raft.redb"].map(|name| file_mb(cluster, name));
     let peers = |state| format!("tikv_raftstore_hibernated_peer_state{{state=\"{state}\"}}");
     let regions = (cluster.metric(&peers("awaken")) + cluster.metric(&peers("hibernated"))) / 3.;
     let (seconds, wait) = (took.as_secs_f64(), longest.swap(0, Ordering::Relaxed));
@@ -188,8 +195,12 @@ async fn measure(megabytes: u64) {
         from = region_end(&cluster, &from).await.expect("the scheduler knows the region");
     }
     report(&cluster, "delete", began.elapsed(), &longest);
-    sleep(REST).await;
-    report(&cluster, "rest", REST, &longest);
+
+    let began = Instant::now();
+    while file_mb(&cluster, "kv.redb") >= SHRUNK_MB && began.elapsed() < PATIENCE {
+        sleep(Duration::from_millis(100)).await;
+    }
+    report(&cluster, "shrink", began.elapsed(), &longest);
     probe.abort();
     assert!(probe.await.is_err_and(|ended| ended.is_cancelled()), "the probe has failed");
 }
