@@ -108,7 +108,12 @@ impl Release {
     pub fn recorded_code(&self, record: &Base) -> BTreeSet<String> {
         let texts = record.sources.iter().chain(&record.inherited);
         let unmerged = texts.filter(|(path, text)| self.lacks(path, text));
-        unmerged.map(|(_, text)| text.clone()).chain(self.inherited(record).into_values()).collect()
+        let mut code: BTreeSet<String> = unmerged.map(|(_, text)| text.clone()).collect();
+        // Most works have today's starter. A merge would find nothing there, and takes long.
+        if !code.is_empty() {
+            code.extend(self.inherited(record).into_values());
+        }
+        code
     }
 
     /// Returns true unless the starter has this source, apart from its documentation.

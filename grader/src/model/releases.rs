@@ -102,6 +102,10 @@ pub fn keep_given_code(
         let (Ok(new), Ok(mine)) = (tree::text(starter, path), tree::text(sources, path)) else {
             continue;
         };
+        // Such a file has no new hole, and a class would parse it for each of its works.
+        if original == new {
+            continue;
+        }
         let mut mine = mine.to_owned();
         let (before, now) = (outline::functions(original), outline::functions(new));
         for hole in &now {
