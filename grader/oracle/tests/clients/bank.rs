@@ -172,7 +172,7 @@ async fn rust_transfer(net: &Net) {
     };
     let mut txn = RustTransaction::begin(net, options);
     add_receipt(net, txn.start, &mut accounts);
-    open(net, txn.start, is_pessimistic, &accounts).await;
+    let abandoned = open(net, txn.start, is_pessimistic, &accounts).await;
     let prepared = async {
         let (mut values, for_update) = (Vec::new(), net.chance(70));
         if is_pessimistic && !for_update {
@@ -180,8 +180,13 @@ async fn rust_transfer(net: &Net) {
         }
         let has_batches = is_pessimistic && for_update;
         if has_batches && net.chance(15) {
+            // A store cannot tell an abandoned lock from one that the program relies on.
+            let is_held = abandoned.contains(&accounts[0]);
+            net.note(
+                txn.start,
+                if is_held { Event::ReleasedHeldKey } else { Event::ReleasedNewKey },
+            );
             txn.lock_in_failed_batch(&accounts[0]).await?;
-            net.note(txn.start, Event::ReleasedNewKey);
         }
         for account in &accounts {
             values.push(txn.read(account, for_update).await?);
@@ -208,21 +213,25 @@ async fn rust_transfer(net: &Net) {
     }
 }
 
-/// Spends the time between the start of a transfer and its first read.
-async fn open(net: &Net, start: u64, is_pessimistic: bool, accounts: &[Key]) {
+/// Spends the time between the start of a transfer and its first read. Returns the keys on which it
+/// may have abandoned a lock.
+async fn open(net: &Net, start: u64, is_pessimistic: bool, accounts: &[Key]) -> Vec<Key> {
     net.note(start, Event::By(net.sender));
+    let mut abandoned = Vec::new();
     if is_pessimistic && net.faults().mixed_clients && net.chance(40) {
-        abandon_primary(net, start, accounts).await;
+        abandoned = abandon_primary(net, start, accounts).await;
     }
     if net.chance(15) {
         net.note(start, Event::OpenForSeconds);
         net.sleep(TTL + TICK).await;
     }
+    abandoned
 }
 
 /// Makes a first locking call that fails, as if its last key were taken. The client releases the
 /// other keys, but gives up on some regions. It chooses a new primary at its next call.
-async fn abandon_primary(net: &Net, start: u64, accounts: &[Key]) {
+/// Returns the keys of the failed call.
+async fn abandon_primary(net: &Net, start: u64, accounts: &[Key]) -> Vec<Key> {
     // The abandoned primary may become a secondary.
     let mut keys = choose_accounts(net);
     if net.chance(50) {
@@ -244,7 +253,7 @@ async fn abandon_primary(net: &Net, start: u64, accounts: &[Key]) {
         net.state().history.txn(start).abandoned_primary = Some(keys[0].clone());
         net.note(start, Event::ChangedPrimary);
     }
-    for (region, keys) in by_region(keys) {
+    for (region, keys) in by_region(keys.clone()) {
         let keys = keys.into_iter().map(Into::into).collect();
         let release =
             PessimisticRollbackRequest { context: None, start_version: start, for_update_ts, keys };
@@ -252,6 +261,7 @@ async fn abandon_primary(net: &Net, start: u64, accounts: &[Key]) {
             net.call(region, release).await;
         }
     }
+    keys
 }
 
 /// Runs a commit, unless the client dies with only its pessimistic locks, or at any point of it.
