@@ -59,6 +59,8 @@ pub(crate) enum Event {
     Pushed,
     /// Another client, not the primary's store, has checked its secondaries.
     SecondariesChecked,
+    /// A status check has reported its commit.
+    FoundCommitted,
     CommittedByOthers,
     RolledBackByOthers,
     /// Another client has sent a PessimisticRollback without keys.
@@ -194,7 +196,10 @@ impl History {
         let has_given_up = matches!(txn.outcome, Some(Outcome::Aborted(_)))
             || txn.events.contains(&Event::RollbackAfterUnknownOutcome)
             || txn.events.contains(&Event::ReleasedHeldKey);
-        if now <= expires && !has_given_up && !is_collected {
+        // Whoever finds the commit removes its abandoned locks. This answer then names no outcome.
+        let was_abandoned_lock =
+            action == Action::LockNotExistDoNothing && txn.events.contains(&Event::FoundCommitted);
+        if now <= expires && !has_given_up && !is_collected && !was_abandoned_lock {
             let failure = Failure::broke(
                 "a live transaction was rolled back by another client",
                 format!(

@@ -110,6 +110,9 @@ pub(crate) fn note_status(
     if txn.abandoned_primary.as_deref() == Some(&question.primary_key[..]) {
         txn.events.insert(Event::AskedAtAbandonedPrimary);
     }
+    if status.commit_version > 0 {
+        txn.events.insert(Event::FoundCommitted);
+    }
     let has_error = status.error.is_some() || status.region_error.is_some();
     if has_error || status.lock_ttl > 0 || status.commit_version > 0 {
         return;
