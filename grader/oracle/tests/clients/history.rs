@@ -196,7 +196,8 @@ impl History {
         let has_given_up = matches!(txn.outcome, Some(Outcome::Aborted(_)))
             || txn.events.contains(&Event::RollbackAfterUnknownOutcome)
             || txn.events.contains(&Event::ReleasedHeldKey);
-        // Whoever finds the commit removes its abandoned locks. This answer then names no outcome.
+        // A client that finds the commit may remove an abandoned lock before it expires. A later
+        // question at that key gets this action, which clients do not remember as a rollback.
         let was_abandoned_lock =
             action == Action::LockNotExistDoNothing && txn.events.contains(&Event::FoundCommitted);
         if now <= expires && !has_given_up && !is_collected && !was_abandoned_lock {
