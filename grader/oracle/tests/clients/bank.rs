@@ -230,7 +230,7 @@ async fn open(net: &Net, start: u64, is_pessimistic: bool, accounts: &[Key]) -> 
 
 /// Makes a first locking call that fails, as if its last key were taken. The client releases the
 /// other keys, but gives up on some regions. It chooses a new primary at its next call.
-/// Returns the keys of the failed call.
+/// Returns the keys whose lock may stay.
 async fn abandon_primary(net: &Net, start: u64, accounts: &[Key]) -> Vec<Key> {
     // The abandoned primary may become a secondary.
     let mut keys = choose_accounts(net);
@@ -240,6 +240,7 @@ async fn abandon_primary(net: &Net, start: u64, accounts: &[Key]) -> Vec<Key> {
     }
     let for_update_ts = net.timestamp();
     net.state().history.txn(start).asks_for(TTL);
+    let mut abandoned = Vec::new();
     for (region, own) in by_region(keys.iter().map(Vec::as_slice)) {
         let request = PessimisticLockRequest {
             primary_lock: keys[0].clone().into(),
@@ -247,21 +248,25 @@ async fn abandon_primary(net: &Net, start: u64, accounts: &[Key]) -> Vec<Key> {
             wait_timeout: -1,
             ..lock(start, for_update_ts, &own)
         };
-        net.call(region, request).await;
+        // A request without an answer may arrive after the release.
+        if net.call(region, request).await.is_none() {
+            abandoned.extend(own.into_iter().map(Key::from));
+        }
     }
     if keys[0] != accounts[0] {
         net.state().history.txn(start).abandoned_primary = Some(keys[0].clone());
         net.note(start, Event::ChangedPrimary);
     }
-    for (region, keys) in by_region(keys.clone()) {
-        let keys = keys.into_iter().map(Into::into).collect();
+    for (region, own) in by_region(keys) {
+        let keys = own.iter().cloned().map(Into::into).collect();
         let release =
             PessimisticRollbackRequest { context: None, start_version: start, for_update_ts, keys };
-        if net.chance(50) {
-            net.call(region, release).await;
+        let answer = if net.chance(50) { net.call(region, release).await } else { None };
+        if answer.is_none_or(|answer| answer.region_error.is_some()) {
+            abandoned.extend(own);
         }
     }
-    keys
+    abandoned
 }
 
 /// Runs a commit, unless the client dies with only its pessimistic locks, or at any point of it.

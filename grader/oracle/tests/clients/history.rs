@@ -198,8 +198,9 @@ impl History {
             || txn.events.contains(&Event::ReleasedHeldKey);
         // A client that finds the commit may remove an abandoned lock before it expires. A later
         // question at that key gets this action, which clients do not remember as a rollback.
-        let was_abandoned_lock =
-            action == Action::LockNotExistDoNothing && txn.events.contains(&Event::FoundCommitted);
+        let was_abandoned_lock = action == Action::LockNotExistDoNothing
+            && txn.events.contains(&Event::FoundCommitted)
+            && txn.events.contains(&Event::AskedAtAbandonedPrimary);
         if now <= expires && !has_given_up && !is_collected && !was_abandoned_lock {
             let failure = Failure::broke(
                 "a live transaction was rolled back by another client",
