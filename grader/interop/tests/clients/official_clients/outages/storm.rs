@@ -2,8 +2,14 @@
 //!
 //! The cluster has three schedulers and three stores, each in a process. A worker writes one [`Batch`]
 //! after the other, and scans it after each write. Before some batches, it replaces its client.
+//!
+//! A kill can hit the milliseconds between PD's answer and Python's first connection to that store.
+//! Python then loses writes, as `docs/src/clients.md` says, and this test fails. The scans after those
+//! writes report a "transport error". They also do if PD names a store that was dead already, so the
+//! test excuses neither. It prints the times, which tell the two apart.
 
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
@@ -26,6 +32,9 @@ const WORKERS: [Language; 4] = [Language::Rust, Language::Python, Language::Rust
 const WRITES_PER_BATCH: u32 = 5;
 
 const WRITE_INTERVAL: Duration = Duration::from_millis(40);
+
+/// The origin of the printed times.
+static BEGAN: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 /// The number of each worker's current batch.
 type Progress = [AtomicU32; WORKERS.len()];
@@ -66,14 +75,24 @@ fn prefix(worker: usize, batch: u32) -> String {
 }
 
 /// Writes that one scan can check.
+#[derive(Default)]
 struct Batch {
     /// `raw-`, or empty for transactions.
     kind: &'static str,
     prefix: String,
     acknowledged: Vec<String>,
+    /// Each call with its time and its answer.
+    calls: Vec<String>,
 }
 
 impl Batch {
+    async fn call(&mut self, caller: &mut Caller, line: &str) -> Result<String, String> {
+        let began = BEGAN.elapsed();
+        let answer = caller.call(line).await;
+        self.calls.push(format!("{began:.3?} to {:.3?}: `{line}`: {answer:?}", BEGAN.elapsed()));
+        answer
+    }
+
     /// Returns the call that reads the batch. Without an end, it also finds later keys.
     fn scan(&self, has_end: bool) -> String {
         let end = if has_end { format!("{}9", self.prefix) } else { "NONE".into() };
@@ -114,10 +133,11 @@ async fn work(worker: usize, pd: &str, progress: &Progress, end: Instant) -> Cou
         };
         let prefix = prefix(worker, progress[worker].fetch_add(1, Ordering::Relaxed));
         let kind = if rng.below(3) == 0 { "" } else { "raw-" };
-        let mut batch = Batch { kind, prefix: prefix.clone(), acknowledged: Vec::new() };
+        let mut batch = Batch { kind, prefix: prefix.clone(), ..Batch::default() };
         for n in 0..WRITES_PER_BATCH {
             let value = format!("{prefix}-{n}");
-            if caller.call(&format!("{kind}put {prefix}1{n} {prefix}8{n} {value}")).await.is_ok() {
+            let put = format!("{kind}put {prefix}1{n} {prefix}8{n} {value}");
+            if batch.call(caller, &put).await.is_ok() {
                 counts.acknowledged_writes += 1;
                 batch.acknowledged.push(value);
             } else {
@@ -125,7 +145,7 @@ async fn work(worker: usize, pd: &str, progress: &Progress, end: Instant) -> Cou
             }
             sleep(WRITE_INTERVAL).await;
             let scan = batch.scan(kind.is_empty() || n % 2 == 0);
-            let Ok(found) = caller.call(&scan).await else {
+            let Ok(found) = batch.call(caller, &scan).await else {
                 counts.failed_scans += 1;
                 continue;
             };
@@ -143,7 +163,10 @@ async fn work(worker: usize, pd: &str, progress: &Progress, end: Instant) -> Cou
     let mut reader = Caller::rust(pd).await;
     for batch in batches {
         let found = insist(&mut reader, &batch.scan(true)).await;
-        counts.wrong_batches_at_the_end += u32::from(!batch.is_whole(&found));
+        if !batch.is_whole(&found) {
+            println!("worker {worker} finds {found:?} after:\n{}", batch.calls.join("\n"));
+            counts.wrong_batches_at_the_end += 1;
+        }
     }
     counts
 }
@@ -159,6 +182,7 @@ async fn kill_stores(servers: &mut Servers, end: Instant) -> usize {
         }
         for &n in &victims {
             servers.processes[n].kill();
+            println!("{:.3?}: server {n} is dead", BEGAN.elapsed());
         }
         kills += victims.len();
         sleep(Duration::from_millis(500 + rng.below(3000) as u64)).await;
