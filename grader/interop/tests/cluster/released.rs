@@ -18,6 +18,15 @@ const FORMAT_2: [&str; 14] = [
     "2695d07", "adadcee1", "fafe28be", "c58a6ad5", "4e092756", "9162040c", "1633b413", "127f1f2b",
     "14b3e0df", "2d283bbc", "49d9c37e", "159ec486", "3113fedf", "9315f637",
 ];
+const FORMAT_3: [&str; 1] = ["86215bb0"];
+
+fn since_format_2() -> impl Iterator<Item = &'static str> {
+    FORMAT_2.into_iter().chain(FORMAT_3)
+}
+
+fn wrote_long_values(commit: &str) -> bool {
+    commit == "41ba338" || FORMAT_3.contains(&commit)
+}
 
 fn unpack(name: &str) -> TempDir {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name);
@@ -63,9 +72,14 @@ async fn snapshot(server: &Server) -> Snapshot {
     client.snapshot(now, TransactionOptions::new_optimistic())
 }
 
-async fn has_the_long_values(server: &Server) -> Result<()> {
+async fn has_the_long_raw_value(server: &Server) -> Result<()> {
     let client = RawClient::new(vec![&server.pd_addr]).await.expect("it connects");
     assert_eq!(client.get("longraw".to_owned()).await?, Some(vec![b'y'; 1000]));
+    Ok(())
+}
+
+async fn has_the_long_values(server: &Server) -> Result<()> {
+    has_the_long_raw_value(server).await?;
     let long = snapshot(server).await.get("long".to_owned()).await?;
     assert_eq!(long, Some(vec![b'x'; 1000]));
     Ok(())
@@ -98,16 +112,17 @@ async fn a_standalone_server_of_b1f549f() {
 
 #[tokio::test]
 async fn clusters_with_one_scheduler() {
-    let stopped = FORMAT_1.into_iter().chain(FORMAT_2).map(|commit| (commit, "stopped"));
+    let stopped = FORMAT_1.into_iter().chain(since_format_2()).map(|commit| (commit, "stopped"));
     let killed = FORMAT_1.map(|commit| (commit, "killed"));
-    for (commit, end) in stopped.chain(killed) {
+    let upgraded = FORMAT_3.map(|commit| (commit, "upgraded"));
+    for (commit, end) in stopped.chain(killed).chain(upgraded) {
         println!("the {end} cluster of {commit}");
         let data = unpack(&format!("{commit}/cluster-{end}.tar.gz"));
         for _ in 0..2 {
             let server = Server::cluster_on(&data);
             check(&server, has_the_raw_keys).await;
             check(&server, has_the_accounts).await;
-            if commit == "41ba338" {
+            if wrote_long_values(commit) {
                 check(&server, has_the_long_values).await;
             }
             server.kill();
@@ -122,22 +137,32 @@ async fn clusters_with_one_scheduler() {
 async fn clusters_with_three_schedulers() {
     // The members' addresses are part of the data. The system never picks such low ports itself.
     let flags = ["--schedulers", "3", "--pd-addr", "127.0.0.1:30479"];
-    let samples = FORMAT_2.map(|commit| unpack(&format!("{commit}/cluster-killed.tar.gz")));
-    for data in samples.iter().chain(&samples) {
-        let mut server = Server::cluster_with(&flags, data);
-        server.pd_addr = flags[3].into();
-        check(&server, has_the_raw_keys).await;
-        check(&server, has_the_accounts).await;
-        server.kill();
+    for commit in since_format_2() {
+        let data = unpack(&format!("{commit}/cluster-killed.tar.gz"));
+        for _ in 0..2 {
+            let mut server = Server::cluster_with(&flags, &data);
+            server.pd_addr = flags[3].into();
+            check(&server, has_the_raw_keys).await;
+            check(&server, has_the_accounts).await;
+            if wrote_long_values(commit) {
+                check(&server, has_the_long_values).await;
+            }
+            server.kill();
+        }
     }
 }
 
 #[tokio::test]
 async fn clusters_of_raw_keys() {
-    let samples = FORMAT_2.map(|commit| unpack(&format!("{commit}/cluster-raw.tar.gz")));
-    for data in samples.iter().chain(&samples) {
-        let server = Server::cluster_with(&["--raw-only"], data);
-        check(&server, has_the_raw_keys).await;
-        server.kill();
+    for commit in since_format_2() {
+        let data = unpack(&format!("{commit}/cluster-raw.tar.gz"));
+        for _ in 0..2 {
+            let server = Server::cluster_with(&["--raw-only"], &data);
+            check(&server, has_the_raw_keys).await;
+            if wrote_long_values(commit) {
+                check(&server, has_the_long_raw_value).await;
+            }
+            server.kill();
+        }
     }
 }
